@@ -4,6 +4,7 @@
  * - `--seed N` replays one run and prints its trace and hash.
  * - `--scenario PATH` replays a scenario file.
  * - `--seeds N [--from K]` runs many seeds on all cores and shrinks failures.
+ * - `--shrink N` limits the attempts to shrink each failure. 0 skips shrinking.
  * - `--mutants [--seeds N]` injects each known bug and prints which check caught it.
  * - `--mutant ID` injects one bug, with `--seed`, `--seeds`, `--scenario` or `--mutants`.
  *
@@ -24,6 +25,7 @@ const { values } = parseArgs({
     scenario: { type: "string" },
     seeds: { type: "string" },
     from: { type: "string", default: "1" },
+    shrink: { type: "string", default: "400" },
     mutants: { type: "boolean", default: false },
     mutant: { type: "string" },
   },
@@ -32,7 +34,7 @@ const { values } = parseArgs({
 /** Prints a usage error and exits. */
 function exitWithUsage(reason: string): never {
   console.error(
-    `${reason}\nusage: npm run simulate -- --seed N | --seeds N [--from K] | --mutants`,
+    `${reason}\nusage: npm run simulate -- --seed N | --seeds N [--from K] [--shrink N] | --mutants`,
   );
   process.exit(2);
 }
@@ -59,6 +61,7 @@ async function main(): Promise<boolean> {
   return search({
     from: parsePositiveInteger("from", from),
     seeds: parsePositiveInteger("seeds", seeds),
+    shrinkAttemptsMax: values.shrink === "0" ? 0 : parsePositiveInteger("shrink", values.shrink),
     mutant,
   });
 }

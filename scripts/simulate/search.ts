@@ -1,8 +1,10 @@
 /** Runs many seeds with one process per core, prints a summary and shrinks failures. */
+
 import { availableParallelism } from "node:os";
 import { join } from "node:path";
 import { type Attempt, attempt } from "../../test/checker/attempt";
 import { drawScenario } from "../../test/checker/draw-scenario";
+import { EXEMPTIONS } from "../../test/checker/exemptions";
 import { markNames } from "../../test/checker/marks";
 import { writeScenario } from "../../test/checker/scenario-file";
 import { shrink } from "../../test/checker/shrink";
@@ -11,13 +13,13 @@ import { withMutant } from "./with-mutant";
 export interface SearchOptions {
   readonly from: number;
   readonly seeds: number;
+  /** Maximum number of attempts to shrink one failure. With 0, no scenario is saved. */
+  readonly shrinkAttemptsMax: number;
   readonly mutant: string | undefined;
 }
 
 type SeedResult = Attempt & { readonly seed: number };
 
-/** Maximum number of attempts to shrink one failure. */
-const SHRINK_ATTEMPTS_MAX = 400;
 /** Failures beyond these are only listed. */
 const SHRUNK_MAX = 3;
 /** With fewer seeds, a coverage mark can be missed by chance. */
@@ -26,7 +28,7 @@ const BAR_WIDTH = 40;
 
 /** Returns whether the search passed. */
 export async function search(options: SearchOptions): Promise<boolean> {
-  const { mutant, seeds } = options;
+  const { seeds, shrinkAttemptsMax } = options;
   const startMs = performance.now();
   const results: SeedResult[] = [];
   const onResult = (one: SeedResult) => {
@@ -41,7 +43,8 @@ export async function search(options: SearchOptions): Promise<boolean> {
   const failures = results.filter(({ violation }) => violation !== null);
   // Shrinking takes minutes, and covers only the first failures.
   for (const { seed, violation } of failures) console.log(`seed ${seed}: ${violation?.invariant}`);
-  for (const failure of failures.slice(0, SHRUNK_MAX)) reportFailure(failure, mutant);
+  const reported = shrinkAttemptsMax === 0 ? failures : failures.slice(0, SHRUNK_MAX);
+  for (const failure of reported) reportFailure(failure, options);
   const missed = results.length < COVERAGE_SEEDS_MIN ? [] : findUnreachedMarks(results);
   if (missed.length > 0) console.log(`never reached: ${missed.join("; ")}`);
   const isComplete = results.length === seeds && codes.every((code) => code === 0);
@@ -91,6 +94,12 @@ function summarize(results: readonly SeedResult[], elapsedS: number): void {
     return `${name} ${runs}`;
   });
   console.log(`coverage: ${reached.join(", ")}`);
+  const runsWith = (name: string) => results.filter((one) => one.exemptions.includes(name)).length;
+  const used = Object.keys(EXEMPTIONS).map((name) => `${name} ${runsWith(name)}`);
+  console.log(`exemptions: ${used.join(", ")}`);
+  const skipped = runsWith("noQuorum");
+  const percent = ((100 * skipped) / Math.max(1, results.length)).toFixed(1);
+  console.log(`liveness skipped: ${skipped} of ${results.length} runs (${percent}%)`);
 }
 
 function formatCounts(maps: readonly Readonly<Record<string, number>>[]): string {
@@ -108,17 +117,19 @@ const findUnreachedMarks = (results: readonly SeedResult[]): readonly string[] =
   markNames.filter((name) => !results.some(({ marks }) => marks.includes(name)));
 
 /** Shrinks a failure, saves it and prints the commands to replay it. */
-function reportFailure({ seed, violation, atMs }: SeedResult, mutant: string | undefined): void {
+function reportFailure({ seed, violation, atMs }: SeedResult, options: SearchOptions): void {
+  const { mutant, shrinkAttemptsMax } = options;
   if (violation === null) return;
   const { invariant, detail } = violation;
   const option = mutant ? ` --mutant ${mutant}` : "";
   console.log(`\nseed ${seed} at ${atMs} ms: ${invariant}: ${detail}`);
   console.log(`  replay: npm run simulate -- --seed ${seed}${option}`);
+  if (shrinkAttemptsMax === 0) return;
   const drawn = drawScenario(`${seed}`);
   const fails = (scenario: typeof drawn) =>
     withMutant(mutant, (recipe) => attempt(scenario, { recipe })).violation?.invariant ===
     invariant;
-  const scenario = shrink({ scenario: drawn, atMs }, fails, SHRINK_ATTEMPTS_MAX);
+  const scenario = shrink({ scenario: drawn, atMs }, fails, shrinkAttemptsMax);
   const path = writeScenario([mutant?.toLowerCase(), `seed-${seed}`].filter(Boolean).join("-"), {
     // Omit the stack trace, which contains local paths.
     story: detail.split("\n", 1)[0] ?? detail,

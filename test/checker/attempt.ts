@@ -19,6 +19,8 @@ export interface Attempt {
   readonly marks: readonly string[];
   /** Number of request outcomes, by kind. */
   readonly ends: Readonly<Record<string, number>>;
+  /** The exemptions that were used. */
+  readonly exemptions: readonly string[];
   /** The trace hash. */
   readonly hash: string;
 }
@@ -49,6 +51,7 @@ export function attempt(scenario: Scenario, { recipe, watch }: AttemptOptions = 
     done: Object.fromEntries(run.done),
     marks: [...marks],
     ends: Object.fromEntries(run.clients.ends),
+    exemptions: [...run.exemptions.used],
     hash: trace.value,
   };
 }

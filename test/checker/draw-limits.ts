@@ -6,7 +6,7 @@ import { REQUEST_LIMITS } from "./check-names";
 
 /** A missing limit has its default. */
 export interface DrawnLimits {
-  /** The memory quota of every node. The operator lifts it for the liveness phase. */
+  /** The memory quota of every node. */
   readonly quotaBytes?: number;
   /** The flags of every node. With them, frames and snapshot blocks are `scaledDown` too. */
   readonly requestLimits?: RequestLimits;

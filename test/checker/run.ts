@@ -12,6 +12,7 @@ import { inspect } from "../support/inspect";
 import { actionKinds } from "./actions";
 import { FAILS_ON_STEP_DOWN, LINEARIZABLE, LOG_ORDER } from "./check-names";
 import { EarlierVersion } from "./environment/earlier-version";
+import { Exemptions, type Loss } from "./exemptions";
 import { invariants } from "./invariants";
 import { isNewMember, type World } from "./invariants/invariant";
 import { WantedChanges } from "./invariants/requested-changes";
@@ -43,6 +44,7 @@ import { Watchers } from "./workloads/watchers";
 export class Run implements World {
   readonly cluster: SimulatedCluster;
   readonly globalState: GlobalState;
+  readonly exemptions = new Exemptions();
   readonly fold: Fold;
   /** The nodes that have not been upgraded yet. */
   readonly earlier: EarlierVersion;
@@ -75,11 +77,10 @@ export class Run implements World {
   /** These see each message before the invariants do, and can stop its sender. */
   readonly sendGuards: NonNullable<ClusterObserver["onSent"]>[] = [];
   readonly #diskRandom: Seeded;
-  readonly #mayStop = new Set<SimulatedNode>();
-  /** Nodes whose start may fail with `disk_full`, for as long as their disk is full. */
-  readonly mayLackSpace = new Set<SimulatedNode>();
-  /** Nodes with unrecoverable data loss. */
-  readonly #isUnrecoverable = new Set<SimulatedNode>();
+  /** What each node's current disk has lost. */
+  readonly #losses = new Map<SimulatedNode, Set<Loss>>();
+  /** Once this is set, damage that a node detects by itself can hit any number of disks. */
+  mayDamageMajority = false;
   readonly #rolledBack = new Set<SimulatedNode>();
   /** Each node's corrupted snapshots and their file names. */
   readonly #corrupted = new Map<SimulatedNode, Map<StoredFile, string>>();
@@ -100,9 +101,7 @@ export class Run implements World {
       enrollmentToken: ADMIN_TOKEN,
       timing: setup.timing,
       ...limitsOf(setup),
-      ...this.earlier.recipe(
-        withAccounts({ limitsOf: () => (this.#isCalm ? {} : quotaLimitsOf(setup)), ...recipe }),
-      ),
+      ...this.earlier.recipe(withAccounts({ limitsOf: () => quotaLimitsOf(setup), ...recipe })),
     });
     this.#diskRandom = this.cluster.random.fork("disks");
     this.globalState = new GlobalState(this.cluster);
@@ -117,7 +116,7 @@ export class Run implements World {
     this.cluster.observe(this.fold.observer);
     this.freshness = new Freshness(this.cluster, this.globalState);
     this.cluster.observe(this.freshness.observer);
-    this.wrongCopies = new WrongCopies(this.cluster);
+    this.wrongCopies = new WrongCopies(this);
     this.cluster.observe(this.wrongCopies.observer);
     for (const { name, watch } of invariants) {
       this.cluster.observe(watch(this, (detail) => this.cluster.violate(name, detail)));
@@ -127,8 +126,10 @@ export class Run implements World {
         if (after.leadership !== null && !before?.leadership) this.#notifyElected(node);
       },
     });
-    this.order = new LogOrder(this.cluster.recipe.idempotencyLimits, (detail) =>
-      this.cluster.violate(LOG_ORDER, detail),
+    this.order = new LogOrder(
+      this.cluster.recipe.idempotencyLimits,
+      (detail) => this.cluster.violate(LOG_ORDER, detail),
+      (node, result) => this.wrongCopies.excuse(node, result),
     );
     this.cluster.observe(this.order.observer);
     this.clients = new Clients(this, this.order);
@@ -217,7 +218,7 @@ export class Run implements World {
   #forgetDamage(node: SimulatedNode): void {
     if (!isNewMember(node)) return;
     this.globalState.forgetful.delete(node.id);
-    this.#isUnrecoverable.delete(node);
+    this.#losses.delete(node);
     this.#corrupted.delete(node);
     this.#rolledBack.delete(node);
   }
@@ -268,28 +269,28 @@ export class Run implements World {
     return this.cluster.nodes.filter((node) => !known.some(({ id }) => id === node.id));
   }
 
-  /** Allows a node to stop with a typed error. */
-  allowStop(node: SimulatedNode): void {
-    this.#mayStop.add(node);
-  }
-
-  /**
-   * Returns whether this node may lose data, and if so exempts it from durability checks. A cluster
-   * tolerates the loss of only a minority of its disks. Non-voters count because they may be
-   * promoted, and founders because a majority of blank ones would bootstrap a new cluster. A node
-   * that loses only its log tail catches up. With other losses, it may stop permanently.
-   */
-  allowForgetting(node: SimulatedNode, what: "tail" | "anything"): boolean {
-    const { forgetful } = this.globalState;
-    if (node.id === NO_NODE || !this.#toleratesLoss(node)) return false;
-    forgetful.add(node.id);
-    if (what === "anything") {
-      this.#mayStop.add(node);
-      this.#isUnrecoverable.add(node);
-    }
+  /** Returns whether this node may suffer the loss, and if so records it. */
+  allowForgetting(node: SimulatedNode, loss: Loss): boolean {
+    if (node.id === NO_NODE) return false;
+    if (this.mayDamageMajority ? loss === "anything" : !this.#toleratesLoss(node)) return false;
+    this.recordLoss(node, loss);
     return true;
   }
 
+  /** A node that loses only its log tail catches up. With other losses, it may stop permanently. */
+  recordLoss(node: SimulatedNode, loss: Loss): void {
+    const { forgetful } = this.globalState;
+    const lastIndex = loss === "anything" ? Number.POSITIVE_INFINITY : node.witness.lastIndex;
+    forgetful.set(node.id, Math.max(lastIndex, forgetful.get(node.id) ?? 0));
+    const losses = this.#losses.get(node) ?? new Set();
+    this.#losses.set(node, losses.add(loss));
+    this.exemptions.allowStop(node, loss, () => this.#losses.get(node) === losses);
+  }
+
+  /**
+   * A cluster tolerates the loss of only a minority of its disks. Non-voters count because they may
+   * be promoted, and founders because a majority of blank ones would bootstrap a new cluster.
+   */
   #toleratesLoss(node: SimulatedNode): boolean {
     const { cluster, configuration, globalState } = this;
     if (globalState.forgetful.has(node.id)) return true;
@@ -298,7 +299,9 @@ export class Run implements World {
     const isAmong = (members: readonly { readonly id: NodeId }[], id: NodeId) =>
       members.some((member) => member.id === id);
     const lost = membersOf(configuration).filter(({ id }) => cluster.member(id) === null);
-    const after = [...new Set([...globalState.forgetful, ...lost.map(({ id }) => id), node.id])];
+    const after = [
+      ...new Set([...globalState.forgetful.keys(), ...lost.map(({ id }) => id), node.id]),
+    ];
     const weak = after.filter((id) => !isAmong(removed, id)).length;
     const weakFounders = after.filter((id) => isAmong(founders, id)).length;
     // Named founders are bound to their disks from the start.
@@ -318,7 +321,7 @@ export class Run implements World {
     const isBlank = (one: SimulatedNode) => termOf(one) + one.durableHardState.term === 0;
     if (this.globalState.leaders.size === 0 && nodes.every(isBlank)) return true;
     const founders = nodes.slice(0, this.scenario.setup.nodes);
-    const keepsData = (one: SimulatedNode) => one.id !== NO_NODE && !this.mayForget(one);
+    const keepsData = (one: SimulatedNode) => one.id !== NO_NODE && !this.isDamaged(one);
     return founders.some((one) => one !== node && keepsData(one)) && this.#toleratesLoss(node);
   }
 
@@ -329,7 +332,14 @@ export class Run implements World {
    * configuration, so the founders that would accept the replacement must be a minority.
    */
   allowWipe(node: SimulatedNode): boolean {
-    if (this.scenario.setup.naming) return this.#allowNamedWipe(node);
+    const { naming } = this.scenario.setup;
+    const isAllowed =
+      !this.mayDamageMajority &&
+      (naming ? this.#allowNamedWipe(node) : this.#allowNumberedWipe(node));
+    return !this.exemptions.applies("undetectableWipe", !isAllowed);
+  }
+
+  #allowNumberedWipe(node: SimulatedNode): boolean {
     const founders = this.cluster.founding.founders.voters.map(({ id }) => this.cluster.node(id));
     const canDetect = (founder: SimulatedNode) => {
       const known = this.globalState.configurationOn(founder);
@@ -337,13 +347,13 @@ export class Run implements World {
       return ever.some(({ diskId, id }) => id === node.id && diskId !== null);
     };
     const deceived = founders.filter(
-      (founder) => founder === node || this.#isUnrecoverable.has(founder) || !canDetect(founder),
+      (founder) => founder === node || this.#isUnrecoverable(founder) || !canDetect(founder),
     );
     const isDetected = !founders.includes(node) || deceived.length <= minority(founders);
     return isDetected && this.allowForgetting(node, "anything");
   }
 
-  /** Flips a bit in one of a stopped node's snapshots. */
+  /** Flips a bit in one of a node's snapshots. */
   rot(node: SimulatedNode, name: string, at: { readonly offset: number; readonly bit: number }) {
     node.disk.flipBit(name, at.offset, at.bit);
     const rotten = this.#corrupted.get(node) ?? new Map<StoredFile, string>();
@@ -356,7 +366,8 @@ export class Run implements World {
     this.#rolledBack.add(node);
   }
 
-  readonly isRolledBack = (node: SimulatedNode): boolean => this.#rolledBack.has(node);
+  readonly isRolledBack = (node: SimulatedNode): boolean =>
+    this.exemptions.applies("undetectedRollback", this.#rolledBack.has(node));
 
   readonly rottenOf = (node: SimulatedNode, after: "a kill" | "a power loss" = "a kill") => {
     const { disk } = node;
@@ -369,12 +380,18 @@ export class Run implements World {
     return new Set(stands.map(([, name]) => name));
   };
 
-  readonly mayStop = (node: SimulatedNode, code: string): boolean =>
-    this.#mayStop.has(node) || (code === "disk_full" && this.mayLackSpace.has(node));
-  readonly mayForget = (node: SimulatedNode): boolean => this.globalState.forgetful.has(node.id);
+  readonly isDamaged = (node: SimulatedNode): boolean => this.globalState.forgetful.has(node.id);
+  readonly mayForget = ({ id }: SimulatedNode, index: number): boolean =>
+    this.exemptions.applies("lostEntries", index <= (this.globalState.forgetful.get(id) ?? -1));
+  readonly mayForgetVotes = (node: SimulatedNode): boolean =>
+    this.exemptions.applies("lostVotes", this.#losses.get(node)?.has("anything") === true);
   /** Whether it has lost the tail of its log and nothing else. */
   readonly mustCatchUp = (node: SimulatedNode): boolean =>
-    this.mayForget(node) && !this.#isUnrecoverable.has(node);
+    this.isDamaged(node) && !this.#isUnrecoverable(node);
+
+  #isUnrecoverable(node: SimulatedNode): boolean {
+    return [...(this.#losses.get(node) ?? [])].some((loss) => loss !== "tail");
+  }
 
   /** Removes all network faults. */
   calm(): void {

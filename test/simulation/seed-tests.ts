@@ -2,7 +2,6 @@
 import { expect, test } from "bun:test";
 import { InvariantViolation } from "../../src/simulation/runtime/violation";
 import { drawScenario } from "../checker/draw-scenario";
-import { coreOf } from "../checker/liveness/core";
 import { Run } from "../checker/run";
 import { shareOf } from "../support/shares";
 
@@ -14,11 +13,16 @@ export const QUICK_SEEDS = range(1, 3);
 /** The seeds that `npm run test:sweep` adds. */
 export const SWEEP_SEEDS = range(4, 60);
 
+/** The share of each file's seeds that may end without a quorum. */
+const SKIPPED_SHARE_MAX = 0.15;
+
 const replay = (seed: string) => `npm run simulate -- --seed ${seed}`;
 
 /** Declares the tests of one file's share of the seeds. */
 export function testSeeds(seeds: readonly string[], testFile: string): void {
-  for (const seed of shareOf(seeds, testFile)) {
+  const share = shareOf(seeds, testFile);
+  const skipped: string[] = [];
+  for (const seed of share) {
     test(`seed ${seed} satisfies all invariants`, () => {
       const run = new Run(drawScenario(seed));
       try {
@@ -30,11 +34,18 @@ export function testSeeds(seeds: readonly string[], testFile: string): void {
       }
       expect(run.clients.ends).not.toBeEmpty();
       // Faults can destroy the quorum for good, even before the first commit.
-      if (coreOf(run).length === 0) return;
+      const { used } = run.exemptions;
+      if (used.has("noQuorum")) skipped.push(seed);
+      if (used.has("noQuorum") || used.has("fullQuota")) return;
       expect(run.ttlClients.ttlCount).toBePositive();
       expect(run.ttlClients.incrementCount).toBePositive();
       expect(run.transactors.commitCount).toBePositive();
       expect(run.queues.model.startCount).toBePositive();
     });
   }
+  test("few seeds skip the liveness phase", () => {
+    expect(skipped.length, `seeds ${skipped}`).toBeLessThanOrEqual(
+      SKIPPED_SHARE_MAX * share.length,
+    );
+  });
 }

@@ -38,8 +38,8 @@ interface Appended extends ConfigurationEntry {
 
 export class GlobalState {
   readonly leaders = new Map<Term, NodeId>();
-  /** Nodes whose disks have lost data. Quorum checks still count that data. */
-  readonly forgetful = new Set<NodeId>();
+  /** The last entry that each damaged disk may have lost. Quorum checks still count those. */
+  readonly forgetful = new Map<NodeId, number>();
   /** The committed configurations. The last is in effect. */
   readonly configurations: ConfigurationEntry[] = [];
   readonly #cluster: SimulatedCluster;
@@ -158,7 +158,7 @@ export class GlobalState {
     for (const { id } of voters) {
       const witness = this.#cluster.witnessOf(id);
       if (witness === null) continue;
-      if (this.forgetful.has(id)) holders++;
+      if (index <= (this.forgetful.get(id) ?? -1)) holders++;
       else if (witness.durableIndex >= index && witness.chainAt(index) === chain) holders++;
     }
     return holders >= majority(voters.length);

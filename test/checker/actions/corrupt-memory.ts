@@ -1,6 +1,9 @@
 import { textToKey } from "../../../src/model/key";
+import type { Key } from "../../../src/model/types";
+import type { SimulatedNode } from "../../../src/simulation/node/node";
 import { memoryOf } from "../../store/kv/memory-of";
 import { pageOf } from "../../store/kv/pages";
+import type { Run } from "../run";
 import { type ActionKind, drawTarget, type Target } from "../scenario";
 
 interface Params {
@@ -10,14 +13,6 @@ interface Params {
   readonly bit: number;
   readonly downMs: number;
 }
-
-/** Long enough that a compared value differs from it before the last byte. */
-const LENGTH_MIN = 4;
-/**
- * A counter or a job's state. A flip in one would change the result of an increment or a move,
- * and the checks do not model that: followers pass on their leader's results.
- */
-const DECISIVE_VALUE = /^(-?\d+|\{"attempts":\d+\})$/;
 
 /** A bit flips in a value in a node's memory: it must stop, and is started again. */
 export const corruptMemory: ActionKind<Params> = {
@@ -36,14 +31,17 @@ export const corruptMemory: ActionKind<Params> = {
     const all = { prefix: textToKey(""), after: null, limit: 1000, bytesMax: 1e9 };
     const { items } = pageOf(projection, all);
     const key = items[Math.floor(place * items.length)]?.key;
-    const memory = key === undefined ? null : memoryOf(projection, key);
-    if (memory === null || memory.end - memory.start < LENGTH_MIN) return;
-    const value = new TextDecoder().decode(memory.bytes.subarray(memory.start, memory.end));
-    if (DECISIVE_VALUE.test(value)) return;
-    const at = memory.end - 1;
-    memory.bytes[at] = (memory.bytes[at] ?? 0) ^ (1 << bit);
-    run.allowStop(victim);
-    run.wrongCopies.add(victim);
-    run.later(downMs, () => victim.boot());
+    if (key !== undefined && flipValue(run, victim, key, bit))
+      run.later(downMs, () => victim.boot());
   },
 };
+
+/** Flips a bit in the last byte of a value. Returns false if the node has no such byte. */
+export function flipValue(run: Run, victim: SimulatedNode, key: Key, bit: number): boolean {
+  const memory = victim.running && memoryOf(victim.running.projection, key);
+  if (memory === null || memory.end === memory.start) return false;
+  const at = memory.end - 1;
+  memory.bytes[at] = (memory.bytes[at] ?? 0) ^ (1 << bit);
+  run.wrongCopies.add(victim);
+  return true;
+}

@@ -51,8 +51,9 @@ export const crashWithin: ActionKind<Params> = {
       return true;
     };
     const isTooEarly = () => {
-      const isStartingDamaged = victim.running === null && run.mayForget(victim);
-      return isStartingDamaged && place.file !== "log-" && isMarkLoose(victim.disk);
+      const isStartingDamaged = victim.running === null && run.isDamaged(victim);
+      const needsMark = isStartingDamaged && place.file !== "log-" && isMarkLoose(victim.disk);
+      return run.exemptions.applies("unmarkedDamage", needsMark);
     };
     const disarm = () => {
       victim.diesBeforeSend = () => false;

@@ -35,11 +35,12 @@ export const cutTail: ActionKind<Params> = {
   perform(run, { node, kept, isBetweenRecords, downMs }) {
     const victim = run.target(node);
     // An earlier disk fault may have destroyed the marks.
-    if (run.mayForget(victim) && !run.mustCatchUp(victim)) return;
+    if (run.isDamaged(victim) && !run.mustCatchUp(victim)) return;
     if (victim.witness.durableIndex === 0 || !run.allowForgetting(victim, "tail")) return;
     victim.kill();
     if (!isMarked(victim)) restart(victim);
-    if (isMarked(victim)) cut(victim, kept, isBetweenRecords);
+    if (!run.exemptions.applies("unmarkedTail", !isMarked(victim)))
+      cut(victim, kept, isBetweenRecords);
     run.later(downMs, () => victim.boot());
   },
 };

@@ -58,7 +58,7 @@ export const rollBackDisk: ActionKind<RollBackParams> = {
     const victim = run.target(node);
     const diskId = victim.running?.identity.diskId;
     // The copy could contain the damage of another fault.
-    if (diskId === undefined || run.mayForget(victim)) return;
+    if (diskId === undefined || run.isDamaged(victim)) return;
     const earlier = victim.disk.durableCopy();
     if (restarts) {
       victim.kill();

@@ -1,4 +1,5 @@
 import { type ActionKind, drawTarget, type Target } from "../scenario";
+import { isFull } from "./full-disk";
 
 interface Params {
   readonly node: Target;
@@ -18,12 +19,12 @@ export const distrust: ActionKind<Params> = {
   }),
   perform(run, { node, downMs }) {
     const victim = run.target(node);
-    if (!victim.running || (run.mayForget(victim) && !run.mustCatchUp(victim))) return;
+    if (!victim.running || (run.isDamaged(victim) && !run.mustCatchUp(victim))) return;
     if (victim.witness.lastIndex === 0 || !run.allowForgetting(victim, "tail")) return;
     const { log, snapshots } = victim.running;
     const distrust = { upTo: log.lastIndex, reason: "a majority has another state" };
     // On a completely full disk, writing the marker fails and stops the node for that reason.
-    if (victim.disk.capacityBytes < Number.POSITIVE_INFINITY) run.allowStop(victim);
+    if (isFull(victim)) run.exemptions.allowStop(victim, "noSpaceForMarker", () => isFull(victim));
     // Run as the process, because it may crash partway through.
     victim.process.run(() => snapshots.markCorrupt(distrust));
     victim.kill();

@@ -20,10 +20,10 @@ export const failedSync: ActionKind<Params> = {
   }),
   perform(run, { node, file, downMs }) {
     const victim = run.target(node);
-    run.allowStop(victim);
     victim.diskFault = ({ kind, name }) => {
       if (kind !== "sync" || !name.startsWith(file)) return null;
       victim.diskFault = () => null;
+      run.exemptions.allowStop(victim, "failedSync");
       return { kind: "ioError" };
     };
     run.later(downMs, () => victim.boot());

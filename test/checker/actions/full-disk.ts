@@ -1,5 +1,7 @@
+import type { SimulatedNode } from "../../../src/simulation/node/node";
 import { IDENTITY_FILE } from "../../../src/store/directory/identity";
 import { RESERVE_FILE } from "../../../src/store/directory/reserve";
+import type { Run } from "../run";
 import { type ActionKind, drawTarget, type Target } from "../scenario";
 
 interface Params {
@@ -23,15 +25,21 @@ export const fullDisk: ActionKind<Params> = {
     const { disk } = victim;
     // A node without a disk reserve may be unable to start.
     const isSpent = victim.running === null && !disk.has(RESERVE_FILE);
-    if (!disk.has(IDENTITY_FILE) || isSpent) run.allowStop(victim);
+    if (!disk.has(IDENTITY_FILE) || isSpent) allowFailedStart(run, victim);
     // A named node without entries may discard its directory, and needs space for a new one.
-    if (victim.naming !== null && victim.witness.durableIndex === 0) run.mayLackSpace.add(victim);
+    if (victim.naming !== null && victim.witness.durableIndex === 0) allowFailedStart(run, victim);
     disk.capacityBytes = Number.POSITIVE_INFINITY;
     disk.capacityBytes = disk.usedBytes + room;
     run.later(ms, () => {
       disk.capacityBytes = Number.POSITIVE_INFINITY;
-      run.mayLackSpace.delete(victim);
       if (victim.end?.kind === "stopped") victim.boot();
     });
   },
 };
+
+export const isFull = ({ disk }: SimulatedNode): boolean => Number.isFinite(disk.capacityBytes);
+
+/** Lets the node's start fail while its disk is full. */
+export function allowFailedStart({ exemptions }: Run, node: SimulatedNode): void {
+  exemptions.allowStop(node, "noSpaceToStart", () => isFull(node));
+}

@@ -5,6 +5,7 @@ import { RESERVE_FILE } from "../../../src/store/directory/reserve";
 import { inspect } from "../../support/inspect";
 import type { Run } from "../run";
 import { type ActionKind, drawTarget, type Target } from "../scenario";
+import { allowFailedStart } from "./full-disk";
 
 interface Params {
   readonly node: Target;
@@ -30,7 +31,7 @@ export const moveMember: ActionKind<Params> = {
     if (!isRight(run, configurationOf(inspect(running).context))) return;
     mover.kill();
     // Recording the new address takes disk space, which a node without a reserve may lack.
-    if (!mover.disk.has(RESERVE_FILE)) run.allowStop(mover);
+    if (!mover.disk.has(RESERVE_FILE)) allowFailedStart(run, mover);
     run.cluster.rehouse(mover, `place-${id}:9080`);
     run.later(downMs, () => mover.boot());
   },

@@ -12,7 +12,7 @@ export const readOnlyDisk: ActionKind<Params> = {
   draw: (random, plan) => ({ node: drawTarget(random, plan), ms: random.whole(50, 1500) }),
   perform(run, { node, ms }) {
     const victim = run.target(node);
-    run.allowStop(victim);
+    run.exemptions.allowStop(victim, "readOnlyDisk", () => victim.disk.readOnly);
     victim.disk.readOnly = true;
     run.later(ms, () => {
       victim.disk.readOnly = false;

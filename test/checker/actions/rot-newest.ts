@@ -20,11 +20,12 @@ export const rotNewest: ActionKind<BitFlip> = {
   perform(run, { node, place, bit, downMs }) {
     const victim = run.target(node);
     const name = newestSegment(victim.disk)?.name;
-    if (name === undefined || !run.allowForgetting(victim, "anything")) return;
+    if (name === undefined || !run.allowForgetting(victim, "log")) return;
     victim.kill();
     const from = FIRST_BATCH_OFFSET;
     const offset = from + Math.floor(place * (coveredEnd(victim, name) - from));
-    if (offset > from) victim.disk.flipBit(name, offset, bit);
+    if (!run.exemptions.applies("unmarkedDamage", offset <= from))
+      victim.disk.flipBit(name, offset, bit);
     run.later(downMs, () => victim.boot());
   },
 };

@@ -15,7 +15,7 @@ export const rotSnapshot: ActionKind<BitFlip> = {
     const victim = run.target(node);
     const [newest] = victim.running?.snapshots.published ?? [];
     if (!victim.running || newest === undefined) return;
-    if (!isReplaceable(victim.running) && !run.allowForgetting(victim, "anything")) return;
+    if (!isReplaceable(victim.running) && !run.allowForgetting(victim, "snapshot")) return;
     victim.kill();
     const offset = Math.floor(place * newest.byteLength);
     run.rot(victim, snapshotName(newest), { offset, bit });

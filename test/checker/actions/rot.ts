@@ -14,7 +14,7 @@ export const rot: ActionKind<BitFlip> = {
     const segments = victim.disk.list().filter((name) => name.startsWith("log-"));
     const older = segments.slice(0, -1);
     const file = older[Math.floor(place * older.length)];
-    if (file === undefined || !run.allowForgetting(victim, "anything")) return;
+    if (file === undefined || !run.allowForgetting(victim, "log")) return;
     if (victim.running) victim.kill();
     const within = place * older.length - Math.floor(place * older.length);
     victim.disk.flipBit(file, Math.floor(within * victim.disk.file(file).size), bit);

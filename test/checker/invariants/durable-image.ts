@@ -26,7 +26,8 @@ const turns: ReadonlySet<DiskOperation["kind"]> = new Set([
  */
 export const durableImage: Invariant = {
   name: DURABLE_IMAGE,
-  watch: ({ cluster, fold, globalState, mayForget, rottenOf }, violate) => {
+  watch: (world, violate) => {
+    const { cluster, exemptions, fold, globalState, isDamaged, mustCatchUp, rottenOf } = world;
     const random = cluster.random.fork("durable images");
     const check = (node: SimulatedNode, image: SimulatedDisk) => {
       const { recovered, store, projection } = start(node, image);
@@ -67,7 +68,11 @@ export const durableImage: Invariant = {
       onDiskOperation(node, { kind }) {
         if (!turns.has(kind) || !random.chance(CHECK_CHANCE)) return;
         if (node.id === NO_NODE) return;
-        if (mayForget(node) || rottenOf(node, "a power loss").size > 0) return;
+        const isCorrupted =
+          (isDamaged(node) && !mustCatchUp(node)) ||
+          [...rottenOf(node, "a power loss")].some((name) => node.disk.durableFile(name));
+        if (exemptions.applies("damagedImage", isCorrupted)) return;
+        if (world.mayForget(node, node.witness.durableIndex)) return;
         check(node, node.disk.durableCopy());
       },
     };

@@ -37,10 +37,11 @@ export const electionRestriction: Invariant = {
     const check = (voter: SimulatedNode, candidate: NodeId, term: Term, own?: End) => {
       const made = claims.get(`${candidate} in ${term}`) ?? [];
       const isValid = ({ end, held }: Claim) => {
-        const known = own ?? held.get(voter.id);
-        return known === undefined || !isBehind(end, known);
+        if (own !== undefined) return !isBehind(end, own);
+        const known = held.get(voter.id);
+        return known === undefined || !isBehind(end, known) || mayForget(voter, known.lastLogIndex);
       };
-      if (made.some(isValid) || mayForget(voter)) return;
+      if (made.some(isValid)) return;
       violate(`node ${voter.id} votes for ${candidate} in term ${term} despite its outdated log`);
     };
     return {

@@ -4,6 +4,7 @@ import type { ClusterObserver, SimulatedNode } from "../../../src/simulation/nod
 import { inspect } from "../../support/inspect";
 import type { CheckName } from "../checks";
 import type { EarlierVersion } from "../environment/earlier-version";
+import type { Exemptions } from "../exemptions";
 import type { WrongCopies } from "../liveness/wrong-copies";
 import type { Fold } from "../models/fold";
 import type { Freshness } from "../models/freshness";
@@ -16,10 +17,15 @@ export interface World {
   readonly earlier: EarlierVersion;
   readonly freshness: Freshness;
   readonly wrongCopies: WrongCopies;
-  /** Whether the node had a disk fault and so may stop with this error code. */
-  readonly mayStop: (node: SimulatedNode, code: string) => boolean;
-  /** Whether the node's disk lost durable data. */
-  readonly mayForget: (node: SimulatedNode) => boolean;
+  readonly exemptions: Exemptions;
+  /** Whether a fault has destroyed durable data on the node's current disk. */
+  readonly isDamaged: (node: SimulatedNode) => boolean;
+  /** Whether that data was only the tail of its log. */
+  readonly mustCatchUp: (node: SimulatedNode) => boolean;
+  /** Whether a fault may have destroyed the node's copy of this entry. */
+  readonly mayForget: (node: SimulatedNode, index: number) => boolean;
+  /** Whether a fault may have destroyed the node's term and vote. */
+  readonly mayForgetVotes: (node: SimulatedNode) => boolean;
   /** Whether the node's disk has returned to an earlier state, which only its peers can detect. */
   readonly isRolledBack: (node: SimulatedNode) => boolean;
   /** File names of the node's corrupted snapshots. */

@@ -32,7 +32,7 @@ export const matchIndexIsTrue: Invariant = {
         }
         // The log of a replaced member is gone. Commits are checked against what it held.
         if (peer === null) continue;
-        if (mayForget(peer) || match === before?.leadership?.matchIndex.get(id)) continue;
+        if (match === before?.leadership?.matchIndex.get(id) || mayForget(peer, match)) continue;
         if (termOf(peer) > after.currentTerm) continue;
         const { witness } = peer;
         if (match > witness.durableIndex) {

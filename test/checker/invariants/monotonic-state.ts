@@ -10,7 +10,7 @@ import { type Invariant, isNewMember } from "./invariant";
  */
 export const monotonicState: Invariant = {
   name: MONOTONIC_STATE,
-  watch: ({ mayForget }, violate) => {
+  watch: ({ mayForgetVotes }, violate) => {
     const durableAtEnd = new Map<SimulatedNode, HardState>();
     const compare = (node: SimulatedNode, after: HardState, before: HardState) => {
       if (after.term < before.term) {
@@ -46,7 +46,7 @@ export const monotonicState: Invariant = {
       onChanged(node, after, before) {
         if (before !== null) return compareCharts(node, after, before);
         const durable = durableAtEnd.get(node);
-        if (!durable || mayForget(node)) return;
+        if (!durable || mayForgetVotes(node)) return;
         compare(node, { term: after.currentTerm, votedFor: after.votedFor }, durable);
       },
     };

@@ -21,7 +21,7 @@ interface DiskState {
  */
 export const recoveryKeeps: Invariant = {
   name: RECOVERY_KEEPS_DATA,
-  watch: ({ isRolledBack, mayForget, rottenOf }, violate) => {
+  watch: ({ isDamaged, isRolledBack, mayForget, rottenOf }, violate) => {
     const left = new Map<SimulatedNode, DiskState>();
     const checkSnapshots = (node: SimulatedNode, recovered: Recovered, { snapshot }: DiskState) => {
       const corrupted = rottenOf(node);
@@ -53,7 +53,7 @@ export const recoveryKeeps: Invariant = {
         const { durableIndex } = before.witness;
         const isSame = identity.diskId === before.diskId;
         const isWhole = node.witness.chainAt(durableIndex) === before.witness.chainAt(durableIndex);
-        if (!isWhole && !mayForget(node)) {
+        if (!isWhole && !mayForget(node, durableIndex)) {
           violate(`node ${node.id} has lost some of its first ${durableIndex} entries`);
         }
         if (!isWhole && isSame && (recovered.lostUpTo ?? 0) < durableIndex) {
@@ -62,9 +62,9 @@ export const recoveryKeeps: Invariant = {
         // An interrupted start may already have discarded the snapshots.
         const newest = before.snapshot?.lastIndex ?? Number.POSITIVE_INFINITY;
         const isForgotten = (recovered.lostUpTo ?? 0) >= newest;
-        const isDiscarded = (recovered.discarded !== null || isForgotten) && mayForget(node);
+        const isDiscarded = (recovered.discarded !== null || isForgotten) && isDamaged(node);
         if (isSame && !isDiscarded) checkSnapshots(node, recovered, before);
-        if (recovered.lostUpTo !== null && !mayForget(node)) {
+        if (recovered.lostUpTo !== null && !isDamaged(node)) {
           violate(`node ${node.id} reports data loss on an intact disk`);
         }
       },

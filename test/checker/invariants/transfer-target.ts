@@ -17,7 +17,7 @@ export const transferTarget: Invariant = {
       if (!isVoter(contextOf(sender), sent.to)) {
         violate(`leader ${sender.id} transfers leadership to non-voter ${sent.to}`);
       }
-      if (target === null || mayForget(target) || mayForget(sender)) return;
+      if (target === null || mayForget(target, lastIndex)) return;
       if (target.witness.chainAt(lastIndex) === sender.witness.chainAt(lastIndex)) return;
       violate(`leader ${sender.id} transfers to ${sent.to}, which lacks entry ${lastIndex}`);
     },

@@ -21,7 +21,7 @@ const isAboutFuture = (message: RaftMessage): boolean =>
  */
 export const voteOnce: Invariant = {
   name: VOTE_ONCE,
-  watch: ({ mayForget }, violate) => {
+  watch: ({ mayForgetVotes }, violate) => {
     const votes = new Map<string, NodeId>();
     const checkDurable = (sender: SimulatedNode, message: RaftMessage, vote: NodeId | null) => {
       const { term, votedFor } = sender.durableHardState;
@@ -36,7 +36,7 @@ export const voteOnce: Invariant = {
     };
     return {
       onSent(sender, { bytes, decoded, from, to }) {
-        if (!isRaftMessage(bytes) || decoded.kind !== "raft" || mayForget(sender)) return;
+        if (!isRaftMessage(bytes) || decoded.kind !== "raft") return;
         const { message } = decoded;
         if (isAboutFuture(message)) return;
         const vote = voteIn(message, from, to);
@@ -44,7 +44,8 @@ export const voteOnce: Invariant = {
         if (vote === null) return;
         const voterInTerm = `${from} of ${sender.running?.identity.clusterId} in ${message.term}`;
         const known = votes.get(voterInTerm) ?? vote;
-        if (known !== vote) violate(`node ${voterInTerm} votes for ${known} and for ${vote}`);
+        if (known !== vote && !mayForgetVotes(sender))
+          violate(`node ${voterInTerm} votes for ${known} and for ${vote}`);
         votes.set(voterInTerm, vote);
       },
     };

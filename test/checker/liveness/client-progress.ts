@@ -2,6 +2,7 @@
  * What a healthy majority owes to clients when one node or one client fails. These checks run at
  * the end of the liveness phase, because only then is the majority known to be healthy.
  */
+
 import { majority } from "../../../src/machines/raft/context";
 import { textToKey } from "../../../src/model/key";
 import { type ClientHost, endpointOf } from "../../../src/simulation/clients/client-network";
@@ -13,12 +14,15 @@ import type { Run } from "../run";
 import { LATE_MS_MAX } from "../workloads/lease-holders";
 import { ADMIN_TOKEN, type Via } from "../workloads/programs";
 import { watchByRest } from "../workloads/watch-programs";
+import { isQuotaFull } from "./quota-space";
 
 /** Long enough for one renewal to time out at the failed node and succeed at the next. */
 const TTL_MS = 3000;
 /** The client leaves a silent stream after 15 s. */
 const WATCH_MS_MAX = 20_000;
 const START_MS_MAX = 10_000;
+/** Covers the values, leases and cached results of either check. */
+const STORED_BYTES_MAX = 10_000;
 const KEY = "progress";
 
 /** The ways in which the node that a client uses can fail. */
@@ -43,6 +47,7 @@ export type NodeFailure = keyof typeof NODE_FAILURES;
 export function checkClientProgress(run: Run, core: readonly SimulatedNode[]): void {
   const random = run.cluster.random.fork("client progress");
   if (!random.chance(0.4) || !core.every((node) => run.past.isKeptOn(node))) return;
+  if (isQuotaFull(run, STORED_BYTES_MAX)) return;
   const failure = random.pick(Object.keys(NODE_FAILURES) as NodeFailure[]);
   if (random.chance(0.75)) checkClientFailover(run, core, failure);
   else checkDeadWaitersLeave(run, core, random.pick(["rest", "etcd"]));

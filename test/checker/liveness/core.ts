@@ -37,7 +37,8 @@ const hasAddressOf = (configuration: Configuration, { address, id }: SimulatedNo
 function hasLost(run: Run, node: SimulatedNode, other: SimulatedNode): boolean {
   const { cluster, configuration, globalState } = run;
   if (hasAddressOf(configuration, node)) return false;
-  return !hasAddressOf(globalState.configurationOn(node) ?? cluster.founding.founders, other);
+  const known = globalState.configurationOn(node) ?? cluster.founding.founders;
+  return run.exemptions.applies("unknownAddress", !hasAddressOf(known, other));
 }
 
 /** Whether the node's log binds no disk IDs, so that it has only its initial state. */
@@ -51,12 +52,12 @@ const isBlank = ({ globalState }: Run, node: SimulatedNode): boolean =>
  * would wait for the non-voting node's log.
  */
 export function coreOf(run: Run): readonly SimulatedNode[] {
-  const { cluster, configuration, globalState, mayForget, mustCatchUp, scenario } = run;
+  const { cluster, configuration, globalState, isDamaged, mustCatchUp, scenario } = run;
   const isDrawn = ({ host }: SimulatedNode) => scenario.core.includes(host);
   const hasCurrentAddress = (node: SimulatedNode) => hasAddressOf(configuration, node);
   // Prefer to exclude a moved node rather than the nodes that it cannot reach.
   const healthy = cluster.nodes
-    .filter((node) => !mayForget(node))
+    .filter((node) => !isDamaged(node))
     .sort((a, b) => Number(hasCurrentAddress(b)) - Number(hasCurrentAddress(a)));
   const core: SimulatedNode[] = [];
   const isConnected = (node: SimulatedNode) =>
@@ -78,14 +79,15 @@ export function coreOf(run: Run): readonly SimulatedNode[] {
   }
   const isEmpty = core.every((node) => isBlank(run, node));
   const mayOnlyCatchUp = (node: SimulatedNode) =>
-    mustCatchUp(node) && !(isEmpty && !isBlank(run, node));
+    !run.exemptions.applies("lostNode", !mustCatchUp(node)) &&
+    !run.exemptions.applies("blankFounders", isEmpty && !isBlank(run, node));
   const guests = cluster.nodes.filter(
     (node) =>
       isDrawn(node) &&
       !core.includes(node) &&
       isAmong(membersOf(configuration), node) &&
       isConnected(node) &&
-      (!mayForget(node) || mayOnlyCatchUp(node)),
+      (!isDamaged(node) || mayOnlyCatchUp(node)),
   );
   return [...core, ...guests];
 }

@@ -8,6 +8,7 @@ import type { SimulatedNode } from "../../../src/simulation/node/node";
 import { inspect } from "../../support/inspect";
 import { FULL_DISK_LIVENESS } from "../check-names";
 import type { Run } from "../run";
+import { isQuotaFull } from "./quota-space";
 
 /** Only some runs fill a disk, because the check is slow. */
 const FULL_CHANCE = 0.25;
@@ -34,6 +35,7 @@ export function checkSuccessorElected(run: Run, core: readonly SimulatedNode[]):
     (node) => node !== full && configuration.voters.some(({ id }) => id === node.id),
   );
   if (full === null || others.length < majority(configuration.voters.length)) return;
+  if (isQuotaFull(run, HUGE_CHARS)) return;
   full.disk.capacityBytes = full.disk.usedBytes;
   let writeResult: unknown = "not answered";
   const retryUntilOk = (): void =>

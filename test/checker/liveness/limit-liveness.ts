@@ -1,10 +1,13 @@
 /** A healthy cluster applies a request at a limit, and definitely refuses one beyond it. */
+
 import type { ClientHost } from "../../../src/simulation/clients/client-network";
 import type { SimulatedNode } from "../../../src/simulation/node/node";
+import { KEY_BYTES } from "../../../src/store/kv/memory-usage";
 import { LIMITS_SERVED } from "../check-names";
 import type { Run } from "../run";
 import { type LimitRequest, limitTxn, SHAPES } from "../workloads/limit-requests";
 import type { Via } from "../workloads/programs";
+import { isQuotaFull } from "./quota-space";
 
 /** Written values contain an ID. These lie above those of all actions and batches. */
 const FIRST_ID = 1_000_000;
@@ -22,10 +25,12 @@ export function checkLimitsServed(
   const random = run.cluster.random.fork("limits served");
   const via = isForgetful ? "etcd" : random.pick(["rest", "etcd"] as const);
   const request = { shape: random.pick(SHAPES), valueKind: "text", via } as const;
+  const { requestBytesMax, txnOperationsMax } = requestLimits;
+  const isFull = isQuotaFull(run, 2 * requestBytesMax + txnOperationsMax * KEY_BYTES);
   demandDecisions(
     run,
     core,
-    [0, 1].map((excess) => ({ ...request, excess })),
+    (isFull ? [1] : [0, 1]).map((excess) => ({ ...request, excess })),
     waitMsMax,
   );
 }

@@ -35,6 +35,7 @@ import { checkLimitsServed } from "./limit-liveness";
 import { checkLinksOpen } from "./link-liveness";
 import { checkAllEnroll } from "./named-nodes";
 import { checkPromptness } from "./promptness";
+import { fitsQuota } from "./quota-space";
 
 /** Deadline for recovery, in virtual time. */
 export const PROGRESS_MS_MAX = 20_000;
@@ -54,7 +55,7 @@ export function checkLiveness(run: Run, chosen?: Core): void {
   const core = chosen ?? settledCore(run);
   healCore(run, core);
   run.leaseHolders.killAll();
-  if (core.length === 0) return;
+  if (run.exemptions.applies("noQuorum", core.length === 0)) return;
   run.programs.moveTo(core);
   run.queues.pause();
   run.jobEditors.stop();
@@ -128,7 +129,9 @@ export function enrollAll(run: Run): void {
   const { cluster, globalState } = run;
   if (globalState.leaders.size > 0 && coreOf(run).length === 0) return;
   const damaged = () =>
-    cluster.nodes.filter((node) => run.mayForget(node) && !run.mustCatchUp(node));
+    cluster.nodes.filter((node) =>
+      run.exemptions.applies("lostNode", run.isDamaged(node) && !run.mustCatchUp(node)),
+    );
   for (const node of cluster.nodes) node.peers = cluster.nodes;
   for (const node of damaged()) cluster.act(() => node.kill());
   healCore(run, cluster.nodes);
@@ -160,8 +163,6 @@ function healCore(run: Run, core: Core): void {
       node.disk.capacityBytes = Number.POSITIVE_INFINITY;
       run.cutPower(node);
       if (run.wrongCopies.has(node)) node.kill();
-      // A restart lifts the quota.
-      if (run.scenario.setup.quotaBytes !== undefined) node.kill();
       // It would resume with membership requests that expired long ago.
       if (run.scenario.setup.churn && node.isPaused) node.kill();
       node.resume();
@@ -224,7 +225,13 @@ export const asking: Readonly<Record<"read" | "write", (node: SimulatedNode) => 
     ),
 };
 
-const freshWrite = ({ id }: SimulatedNode): WriteCall => ({
+/** A full quota refuses a set, but the cluster must still commit a delete. */
+const freshWrite = (node: SimulatedNode): WriteCall =>
+  fitsQuota(node)
+    ? freshSet(node)
+    : { op: "delete", key: freshSet(node).key, condition: null, idempotencyKey: null };
+
+const freshSet = ({ id }: SimulatedNode): WriteCall => ({
   op: "set",
   key: textToKey(`fresh-${id}`),
   value: { kind: "text", text: `fresh-${id}` },

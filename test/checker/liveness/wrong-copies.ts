@@ -1,24 +1,36 @@
 /** Checks that nodes with corrupted memory detect it and stop serving. */
+import type { CommandResult } from "../../../src/model/command";
+import { FatalError } from "../../../src/model/errors";
 import type { SimulatedCluster } from "../../../src/simulation/cluster/cluster";
 import type { ClusterObserver, SimulatedNode } from "../../../src/simulation/node/node";
 import { CORRUPTION_DETECTED } from "../check-names";
 import { installs } from "../marks";
+import { canonicalResult } from "../models/kv-model";
+import type { Run } from "../run";
 
 /** Deadline for detecting the corruption. */
 const DETECTION_MS_MAX = 3000;
+
+const resultKey = (result: CommandResult): string => `${result.index} ${canonicalResult(result)}`;
 
 export class WrongCopies {
   readonly #cluster: SimulatedCluster;
   /** When each node was corrupted. Paused time does not count. */
   readonly #sinceMs = new Map<SimulatedNode, number>();
+  readonly #run: Run;
+  readonly #wrongResults = new Set<string>();
 
-  constructor(cluster: SimulatedCluster) {
-    this.#cluster = cluster;
+  constructor(run: Run) {
+    this.#run = run;
+    this.#cluster = run.cluster;
   }
 
   readonly observer: ClusterObserver = {
-    onEnded: (node) => {
-      this.#sinceMs.delete(node);
+    onEnded: (node, end) => {
+      if (!this.#sinceMs.delete(node) || end.kind !== "stopped") return;
+      // A node that a majority contradicts discards its log at the next start.
+      const hasDiverged = end.reason instanceof FatalError && end.reason.code === "state_diverged";
+      if (hasDiverged) this.#run.recordLoss(node, "tail");
     },
     onChanged: (node, after, before) => {
       if (this.#sinceMs.has(node) && installs(node, after, before)) this.#sinceMs.delete(node);
@@ -31,7 +43,27 @@ export class WrongCopies {
   };
 
   add(node: SimulatedNode): void {
+    this.#run.exemptions.allowStop(node, "corruptMemory");
     if (!this.#sinceMs.has(node)) this.#sinceMs.set(node, this.#cluster.clock.nowMs);
+  }
+
+  /**
+   * Returns whether the node may compute a wrong result. A follower still receives and processes
+   * that result, but the client programs lose their connections before they can act on it.
+   */
+  excuse(node: SimulatedNode, result: CommandResult): boolean {
+    const { exemptions, globalState, programs } = this.#run;
+    if (!exemptions.applies("corruptResult", this.has(node))) return false;
+    this.#wrongResults.add(resultKey(result));
+    if ([...globalState.leaders.values()].includes(node.id)) {
+      for (const host of programs.network.hosts) host.resetConnections();
+    }
+    return true;
+  }
+
+  /** Whether a corrupt node has computed this result, and it differs from the right one. */
+  isWrong(result: CommandResult): boolean {
+    return this.#wrongResults.size > 0 && this.#wrongResults.has(resultKey(result));
   }
 
   /** Whether a node's responses may be wrong. Throws if it has missed the deadline. */
@@ -39,7 +71,7 @@ export class WrongCopies {
     const sinceMs = this.#sinceMs.get(node);
     if (sinceMs === undefined) return false;
     const ms = this.#cluster.clock.nowMs - sinceMs;
-    if (ms <= DETECTION_MS_MAX) return true;
+    if (this.#run.exemptions.applies("corruptNode", ms <= DETECTION_MS_MAX)) return true;
     return this.#cluster.violate(
       CORRUPTION_DETECTED,
       `node ${node.id} still serves wrong data after ${ms} ms`,

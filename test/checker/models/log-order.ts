@@ -33,14 +33,23 @@ export function commandIdentity(command: Command | WriteCall): string | null {
   return command.op === "set" ? valueText(command) : null;
 }
 
+/** Returns whether an injected fault explains this wrong result. */
+type Excuse = (node: SimulatedNode, result: CommandResult) => boolean;
+
 export class LogOrder {
   readonly model: KvModel;
   readonly #violate: (detail: string) => never;
+  readonly #excuse: Excuse;
   readonly #applied = new Map<string, LogIndex>();
   readonly #rejected = new Set<string>();
   #acknowledged = logIndex(0);
 
-  constructor(limits: IdempotencyLimits, violate: (detail: string) => never) {
+  constructor(
+    limits: IdempotencyLimits,
+    violate: (detail: string) => never,
+    excuse: Excuse = () => false,
+  ) {
+    this.#excuse = excuse;
     this.model = new KvModel(limits);
     this.#violate = violate;
   }
@@ -184,7 +193,8 @@ export class LogOrder {
     this.#foldIfNext(entry);
     const answer = this.model.expected(entry.index)?.answer ?? "";
     const given = result === null ? "" : canonicalResult(result);
-    if (given !== answer) this.#violate(`node ${node.id} returns ${given}, not ${answer}`);
+    if (given === answer || (result !== null && this.#excuse(node, result))) return;
+    this.#violate(`node ${node.id} returns ${given}, not ${answer}`);
   }
 
   #foldIfNext(entry: LogEntry): void {

@@ -13,7 +13,6 @@ export const wrongCopy = (corrupt: (victim: Running) => void): Script => ({
     kit.set("key", "before").wait();
     kit.run(100);
     if (!victim?.running) throw new Error("the node is not running");
-    run.allowStop(victim);
     run.wrongCopies.add(victim);
     corrupt(victim.running);
     kit.set("another", "right").wait();

@@ -90,7 +90,8 @@ export class Clients extends RequestTracker {
     if (!earlier || earlier.command.idempotencyKey === null) return;
     const { clock, recipe } = this.#run.cluster;
     // The first result may have been evicted by then, so that the write would be applied again.
-    if (clock.nowMs + timeoutMs - earlier.createdMs > recipe.idempotencyLimits.ageMsMin) return;
+    const isLate = clock.nowMs + timeoutMs - earlier.createdMs > recipe.idempotencyLimits.ageMsMin;
+    if (this.#run.exemptions.applies("lateRetry", isLate)) return;
     this.#order.onRetried(earlier.command);
     // A write that definitely failed is recorded as a new operation.
     const logicalWrite = earlier.isDenied ? this.#createWrite(id, earlier.command) : earlier;
@@ -197,7 +198,12 @@ export class Clients extends RequestTracker {
   #onWritten(logicalWrite: LogicalWrite, at: Attempt, end: WriteEnd): void {
     const { command, record } = logicalWrite;
     const nowMs = this.#run.cluster.clock.nowMs;
-    if (end === "lost" || (end instanceof RequestError && end.facts.outcome === "unknown")) {
+    const isWrong = typeof end === "object" && "kind" in end && this.#run.wrongCopies.isWrong(end);
+    if (
+      end === "lost" ||
+      isWrong ||
+      (end instanceof RequestError && end.facts.outcome === "unknown")
+    ) {
       this.count("unknown");
       logicalWrite.isDoubtful = true;
       return;

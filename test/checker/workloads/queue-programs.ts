@@ -1,8 +1,10 @@
 /** A producer, workers and a mirror of one queue. They use the production client. */
+
 import type { Client, Job, Mirror, QueueWorker } from "../../../src/client";
 import type { ClientHost } from "../../../src/simulation/clients/client-network";
 import type { SimulatedNode } from "../../../src/simulation/node/node";
 import { MIRROR_ADVANCES, MIRRORS, QUEUE_DRAINS } from "../check-names";
+import { isQuotaFull } from "../liveness/quota-space";
 import {
   ATTEMPTS_MAX,
   type Attempt,
@@ -140,7 +142,7 @@ export class QueuePrograms {
         if (!hasWorker) this.work(core[0] ?? cluster.first, 2);
         return false;
       };
-      if (!cluster.runUntil(isDrained, DRAIN_MS_MAX)) {
+      if (!cluster.runUntil(() => isDrained() || isQuotaFull(this.#run), DRAIN_MS_MAX)) {
         cluster.violate(QUEUE_DRAINS, `${model.unfinished} are unfinished`);
       }
       const { lastChange } = model;

@@ -1,10 +1,12 @@
 /** Programs that keep one production client for many writes, so that it uses sessions. */
+
 import { type Client, createClient, isClientError } from "../../../src/client";
 import { SESSION_LEVEL } from "../../../src/model/levels";
 import { type ClientHost, endpointOf } from "../../../src/simulation/clients/client-network";
 import type { SimulatedNode } from "../../../src/simulation/node/node";
 import { tuneSessions } from "../../support/client-tuning";
 import { EXACTLY_ONCE, SESSION_WORKS } from "../check-names";
+import { isQuotaFull } from "../liveness/quota-space";
 import { slotWriteOf } from "../models/session-model";
 import type { Run } from "../run";
 import { ADMIN_TOKEN } from "./programs";
@@ -111,7 +113,7 @@ export class SessionWriters {
         if (!hasWritten) await host.sleep(100);
       }
     });
-    if (!cluster.runUntil(() => hasWritten, PROGRESS_MS_MAX)) {
+    if (!cluster.runUntil(() => hasWritten || isQuotaFull(this.#run), PROGRESS_MS_MAX)) {
       cluster.violate(SESSION_WORKS, `not within ${PROGRESS_MS_MAX} ms`);
     }
     host.kill();
@@ -129,7 +131,9 @@ export class SessionWriters {
     for (const [value, { applications, timesMax }] of this.#writes) {
       // Where nodes forget ordinary keys within seconds, a delayed retry may be applied again.
       const keys = applications.map(({ key }) => key);
-      const mayRepeat = this.#run.scenario.setup.isForgetful && !keys.some(slotWriteOf);
+      const { exemptions, scenario } = this.#run;
+      const isEvictable = scenario.setup.isForgetful === true && !keys.some(slotWriteOf);
+      const mayRepeat = exemptions.applies("lateRetry", isEvictable && keys.length > 1);
       const times = mayRepeat ? new Set(keys).size : keys.length;
       if (times > timesMax) this.#violate(`${value} was written ${times} times, by ${keys}`);
     }

@@ -229,7 +229,9 @@ export class TtlClients {
   #checkTimes(by: number, { applications, timesMax }: Increment): void {
     // Where nodes forget ordinary keys within seconds, a delayed retry may be applied again.
     const keys = applications.map(({ idempotencyKey }) => idempotencyKey);
-    const mayRepeat = this.#run.scenario.setup.isForgetful && !keys.some(slotWriteOf);
+    const { exemptions, scenario } = this.#run;
+    const isEvictable = scenario.setup.isForgetful === true && !keys.some(slotWriteOf);
+    const mayRepeat = exemptions.applies("lateRetry", isEvictable && keys.length > 1);
     const times = mayRepeat ? new Set(keys).size : keys.length;
     if (times > timesMax) this.#run.cluster.violate(COUNTERS, `${by} was added ${times} times`);
   }

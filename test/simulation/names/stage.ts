@@ -71,8 +71,8 @@ export class NamedStage extends Simulation {
 
   /** Exempts the node's current disk from durability checks, however many others are damaged. */
   expectDamage(node: SimulatedNode): void {
-    this.#run.globalState.forgetful.add(node.id);
-    this.#run.allowStop(node);
+    this.#run.recordLoss(node, "anything");
+    this.#run.exemptions.allowStop(node, "readOnlyDisk", () => node.disk.readOnly);
   }
 
   rollBack(node: SimulatedNode, earlier: SimulatedDisk): void {
