@@ -25,6 +25,7 @@ import { ttlClient } from "./actions/ttl-client";
 import { upgrade } from "./actions/upgrade";
 import { useAccount } from "./actions/use-account";
 import { wrongClock } from "./actions/wrong-clock";
+import { drawConditions } from "./conditions";
 import { drawLimits } from "./draw-limits";
 import { drawNaming, drawNamingActions } from "./draw-naming";
 import type {
@@ -64,8 +65,9 @@ export function drawScenario(seed: string): Scenario {
   const isThirdRelease = isEarlier && drawn.nodes > 1 && random.fork("release").chance(0.5);
   const version = { isEarlier, ...(isThirdRelease && ({ earlierLevel: 5 } as const)) };
   const numbered = { ...drawn, network, ...version, ...limits, ...(churn && { churn }) };
-  const setup = { ...numbered, ...drawNaming(random.fork("naming"), numbered) };
-  const pace = setup.naming ? namedPace(drawnPace) : drawnPace;
+  const named = { ...numbered, ...drawNaming(random.fork("naming"), numbered) };
+  const pace = named.naming ? namedPace(drawnPace) : drawnPace;
+  const setup = { ...named, ...drawConditions(random.fork("conditions"), named, pace.durationMs) };
   const actions = drawActions(random.fork("actions"), setup, pace);
   const memberChanges = drawMemberChanges(
     random.fork("wishes"),

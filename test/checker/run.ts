@@ -11,6 +11,7 @@ import type { Seeded } from "../../src/simulation/runtime/seeded";
 import { inspect } from "../support/inspect";
 import { actionKinds } from "./actions";
 import { FAILS_ON_STEP_DOWN, LINEARIZABLE, LOG_ORDER } from "./check-names";
+import { scheduleConditions } from "./conditions";
 import { EarlierVersion } from "./environment/earlier-version";
 import { Exemptions, type Loss } from "./exemptions";
 import { invariants } from "./invariants";
@@ -149,6 +150,7 @@ export class Run implements World {
     if (setup.churn) this.cluster.observe(new WantedChanges(this).observer);
     this.cluster.network.faults = setup.network;
     for (const node of this.cluster.nodes) this.useOwnDisk(node);
+    scheduleConditions(this.cluster, setup);
   }
 
   /**

@@ -8,6 +8,7 @@ import type { NodeId } from "../../src/model/types";
 import { NODES_MAX } from "../../src/simulation/cluster/cluster";
 import type { NetworkFaults } from "../../src/simulation/network/network";
 import type { Seeded } from "../../src/simulation/runtime/seeded";
+import type { Conditions } from "./conditions";
 import type { DrawnLimits } from "./draw-limits";
 import type { Run } from "./run";
 
@@ -21,6 +22,8 @@ export interface Setup extends DrawnLimits {
   readonly streams: boolean;
   /** Mean duration of a background sync. */
   readonly syncMsMean: number;
+  /** Slow hardware, which the liveness phase does not heal. */
+  readonly conditions?: Conditions;
   readonly segmentBytesMax: number;
   /** Defaults to the simulator's settings. */
   readonly snapshots?: SnapshotSetup;

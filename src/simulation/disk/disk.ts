@@ -28,6 +28,8 @@ export class SimulatedDisk {
   readOnly = false;
   /** Duration of a background sync. A null result makes the sync hang forever. */
   syncDelayMs: () => number | null = () => 0;
+  /** The least duration of a background sync, whatever `syncDelayMs` returns. */
+  syncMsMin = 0;
   /** Called before each operation. Returns the fault to inject, or null. */
   onOperation: (operation: DiskOperation) => DiskFault | null = () => null;
 
@@ -324,6 +326,7 @@ class OpenFile implements File {
     const written = this.stored.written;
     const delayMs = this.mount.disk.syncDelayMs();
     if (delayMs === null) return;
+    const syncMs = Math.max(delayMs, this.mount.disk.syncMsMin);
     this.mount.clock.setTimeout(() => {
       if (!this.mount.alive) return;
       if (fault) {
@@ -331,7 +334,7 @@ class OpenFile implements File {
         this.stored.lose(written);
       } else this.stored.settle(written);
       done(fault ? syncError(fault, operation) : null);
-    }, delayMs);
+    }, syncMs);
   }
 
   close(): void {}

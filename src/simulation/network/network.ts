@@ -46,6 +46,12 @@ export const calmNetwork: NetworkFaults = {
   sendBufferBytesMax: 256 * 1024,
 };
 
+/** The lasting speed of one direction of a connection. */
+export interface LinkSpeed {
+  readonly latencyMs: number;
+  readonly bytesPerMs: number;
+}
+
 /** Returns a node's initial address. */
 export const initialAddress = (id: NodeId): Address => `node-${id}:9080`;
 
@@ -84,6 +90,8 @@ export abstract class SimulatedNetwork<
   NodeEndpoint extends Endpoint = Endpoint,
 > extends Reachability {
   faults: NetworkFaults = calmNetwork;
+  /** Returns null for a fast link. Applies only to streams, and `heal` does not change it. */
+  speedOf: (from: NodeId, to: NodeId) => LinkSpeed | null = () => null;
   /** The endpoint of each node's latest process. */
   protected readonly endpoints = new Map<NodeId, NodeEndpoint>();
   /** Maps node IDs to addresses and back. */

@@ -5,7 +5,7 @@ import type { NodeId } from "../../model/types";
 import type { Seeded } from "../runtime/seeded";
 import type { ScheduledEvent, SimulatedProcess } from "../runtime/simulated-process";
 import type { VirtualClock } from "../runtime/virtual-clock";
-import type { NetworkFaults } from "./network";
+import type { LinkSpeed, NetworkFaults } from "./network";
 
 /** The process that owns one end of a connection. */
 export interface StreamOwner {
@@ -141,6 +141,7 @@ export interface Wire {
   readonly faults: NetworkFaults;
   isCut(from: NodeId, to: NodeId): boolean;
   clogMs(from: NodeId, to: NodeId): number;
+  speedOf(from: NodeId, to: NodeId): LinkSpeed | null;
   /** Whether the machine is powered off, so that it does not even send resets. */
   isPoweredOff(id: NodeId): boolean;
   /** Runs `work` in a process now, or when it resumes if it is paused. */
@@ -153,6 +154,9 @@ export const RETRANSMIT_MS = 200;
 const SPLIT_PROBABILITY = 0.3;
 /** Later chunks of one write arrive this many times faster than the first. */
 const CHUNK_SPEEDUP = 10;
+/** A slow link carries data in packets of this size. */
+const PACKET_BYTES = 4096;
+const FULL_SPEED: LinkSpeed = { latencyMs: 0, bytesPerMs: Number.POSITIVE_INFINITY };
 
 /**
  * One direction of a connection. Bytes arrive in order, in randomly sized chunks, after the network
@@ -160,7 +164,12 @@ const CHUNK_SPEEDUP = 10;
  */
 export class StreamPipe {
   #buffers: Uint8Array[] = [];
-  /** Bytes written but not yet read. */
+  /** Packets that are crossing a slow link, oldest first. They occupy the send buffer. */
+  #packets: Uint8Array[] = [];
+  #packetBytes = 0;
+  /** When a slow link can start to send the next packet. */
+  #busyUntilMs = 0;
+  /** Bytes that have crossed the link but are not yet read. */
   #waitingBytes = 0;
   /** Bytes read whose acknowledgment is blocked. They still occupy the send buffer. */
   #unacknowledgedBytes = 0;
@@ -181,11 +190,35 @@ export class StreamPipe {
   /** Buffers as many bytes as fit and returns their count. */
   write(bytes: Uint8Array): number {
     const taken = Math.max(0, Math.min(bytes.length, this.#freeBytes));
-    if (taken > 0) this.#buffers.push(bytes.slice(0, taken));
-    this.#waitingBytes += taken;
+    const speed = this.wire.speedOf(this.from.id, this.to.id);
     this.#needsDrain = taken < bytes.length;
-    this.#tryIn(this.delayMs());
+    if (speed === null && this.#packetBytes === 0) this.#enqueue(bytes.slice(0, taken));
+    else this.#transmit(bytes.slice(0, taken), speed ?? FULL_SPEED);
     return taken;
+  }
+
+  #transmit(bytes: Uint8Array, { bytesPerMs, latencyMs }: LinkSpeed): void {
+    const { clock } = this.wire;
+    for (let offset = 0; offset < bytes.length; offset += PACKET_BYTES) {
+      const packet = bytes.subarray(offset, offset + PACKET_BYTES);
+      this.#packets.push(packet);
+      this.#packetBytes += packet.length;
+      this.#busyUntilMs = Math.max(this.#busyUntilMs, clock.nowMs) + packet.length / bytesPerMs;
+      clock.schedule(this.#busyUntilMs - clock.nowMs + latencyMs, () => this.#onPacketCrossed());
+    }
+  }
+
+  #onPacketCrossed(): void {
+    const packet = this.#packets.shift();
+    if (packet === undefined) return;
+    this.#packetBytes -= packet.length;
+    this.#enqueue(packet);
+  }
+
+  #enqueue(bytes: Uint8Array): void {
+    if (bytes.length > 0) this.#buffers.push(bytes);
+    this.#waitingBytes += bytes.length;
+    this.#tryIn(this.delayMs());
   }
 
   /** Closes the pipe after the buffered bytes are delivered. */
@@ -197,6 +230,8 @@ export class StreamPipe {
   /** Drops all undelivered bytes. */
   discard(): void {
     this.#buffers = [];
+    this.#packets = [];
+    this.#packetBytes = 0;
     this.#waitingBytes = 0;
     this.#unacknowledgedBytes = 0;
     this.#isEnding = false;
@@ -214,7 +249,8 @@ export class StreamPipe {
       this.end();
       return;
     }
-    wire.clock.schedule(this.delayMs(), () => {
+    const latencyMs = wire.speedOf(from.id, to.id)?.latencyMs ?? 0;
+    wire.clock.schedule(latencyMs + this.delayMs(), () => {
       this.discard();
       if (how === "reset" && !wire.isCut(from.id, to.id)) this.#reset(to);
     });
@@ -235,11 +271,16 @@ export class StreamPipe {
   }
 
   get #freeBytes(): number {
-    return this.wire.faults.sendBufferBytesMax - this.#waitingBytes - this.#unacknowledgedBytes;
+    const usedBytes = this.#packetBytes + this.#waitingBytes + this.#unacknowledgedBytes;
+    return this.wire.faults.sendBufferBytesMax - usedBytes;
+  }
+
+  get #isEndDue(): boolean {
+    return this.#isEnding && this.#packetBytes === 0;
   }
 
   get #isIdle(): boolean {
-    return this.#waitingBytes === 0 && this.#unacknowledgedBytes === 0 && !this.#isEnding;
+    return this.#waitingBytes === 0 && this.#unacknowledgedBytes === 0 && !this.#isEndDue;
   }
 
   #tryIn(ms: number): void {
@@ -285,7 +326,7 @@ export class StreamPipe {
     const { from, to, wire } = this;
     if (!wire.isCut(to.id, from.id)) this.#unacknowledgedBytes = 0;
     if (this.#waitingBytes > 0) to.receive(this.#nextChunk());
-    else if (this.#isEnding) {
+    else if (this.#isEndDue) {
       this.discard();
       to.onPeerClosed();
     }

@@ -220,7 +220,8 @@ export class StreamNetwork extends SimulatedNetwork<Port> implements Wire {
   }
 
   #delayMs({ dialler, random }: StreamConnection, to: NodeId): number {
-    const delayMs = random.exponential(this.faults.delayMsMean);
+    const latencyMs = this.speedOf(dialler.id, to)?.latencyMs ?? 0;
+    const delayMs = latencyMs + random.exponential(this.faults.delayMsMean);
     return Math.max(delayMs, this.clogMs(dialler.id, to));
   }
 

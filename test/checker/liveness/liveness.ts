@@ -13,6 +13,7 @@ import type { SimulatedNode } from "../../../src/simulation/node/node";
 import { inspect } from "../../support/inspect";
 import { SLOW_SYNC_MS_MAX } from "../actions/slow-disk";
 import { LEVEL_RISES, PROGRESS } from "../check-names";
+import { recoveryDelayMs } from "../conditions";
 import type { Run } from "../run";
 import { checkClientProgress } from "./client-progress";
 import { coreOf, leaversOf } from "./core";
@@ -36,6 +37,7 @@ import { checkLinksOpen } from "./link-liveness";
 import { checkAllEnroll } from "./named-nodes";
 import { checkPromptness } from "./promptness";
 import { fitsQuota } from "./quota-space";
+import { checkSlowProgress } from "./slow-hardware";
 
 /** Deadline for recovery, in virtual time. */
 export const PROGRESS_MS_MAX = 20_000;
@@ -60,6 +62,7 @@ export function checkLiveness(run: Run, chosen?: Core): void {
   run.queues.pause();
   run.jobEditors.stop();
   const { cluster } = run;
+  if (run.scenario.setup.conditions) checkSlowProgress(run, core, PROGRESS_MS_MAX);
   const healedMs = cluster.clock.nowMs;
   const untilMs = healedMs + PROGRESS_MS_MAX;
   let leader: SimulatedNode | null = null;
@@ -118,7 +121,8 @@ function settledCore(run: Run): Core {
     for (const node of asked) healed.add(node);
     healCore(run, asked);
     cluster.run(PENDING_CHANGES_MS);
-    cluster.runUntil(() => globalState.pendingOf(asked).length === 0, PROGRESS_MS_MAX);
+    const settledMs = PROGRESS_MS_MAX + recoveryDelayMs(run.scenario.setup);
+    cluster.runUntil(() => globalState.pendingOf(asked).length === 0, settledMs);
     core = coreOf(run);
   }
   return core;

@@ -2,6 +2,7 @@
 import { LEVEL_MAX } from "../../../src/model/levels";
 import type { SimulatedNode } from "../../../src/simulation/node/node";
 import { ENROLLMENT } from "../check-names";
+import { recoveryDelayMs } from "../conditions";
 import type { Run } from "../run";
 
 /** Time for every node to enroll, catch up and be promoted, one after another. */
@@ -58,7 +59,7 @@ function awaitVoters(run: Run, nodes: readonly SimulatedNode[]): void {
       globalState.pendingOf(nodes).length === 0
     );
   };
-  if (cluster.runUntil(isSettled, ENROLLED_MS_MAX)) return;
+  if (cluster.runUntil(isSettled, ENROLLED_MS_MAX + recoveryDelayMs(run.scenario.setup))) return;
   const ids = nodes.map(({ id, name, running }) => `${name} is ${running ? id : "no member"}`);
   const voters = globalState.configuration?.voters.map(({ id }) => id) ?? "none";
   cluster.violate(ENROLLMENT, `${ids.join(", ")}; the voters are ${voters}`);

@@ -1,0 +1,89 @@
+/** Liveness under lasting conditions. Every bound grows by the time that the hardware needs. */
+import { textToKey } from "../../../src/model/key";
+import { trusted } from "../../../src/simulation/cluster/pending-request";
+import { toCommand } from "../../../src/simulation/cluster/write-call";
+import type { SimulatedNode } from "../../../src/simulation/node/node";
+import { inspect } from "../../support/inspect";
+import { PROGRESS, STABLE_TERMS } from "../check-names";
+import { applyConditions, exchangeMs, recoveryDelayMs } from "../conditions";
+import type { Run } from "../run";
+
+type Core = readonly SimulatedNode[];
+
+/** A request is forwarded, waits for the batch in flight and a running sync, and is replicated. */
+const REQUEST_EXCHANGES_MAX = 5;
+const REQUEST_MS = 2000;
+const RETRY_MS = 500;
+/** At 1 Mbit/s, it occupies a link for more than three election timeouts. */
+const LARGE_BYTES = 200_000;
+/** A leader that a delayed message deposes gets successors. */
+const LEADERS_MAX = 3;
+
+/**
+ * Checks that the core serves requests, keeps its leader, and replaces one that is killed. Then it
+ * ends the conditions, so that the other checks demand full speed right after a slow period.
+ */
+export function checkSlowProgress(run: Run, core: Core, progressMs: number): void {
+  const { cluster, scenario } = run;
+  const serve = (nodes: Core, bytes: number) => demandService(run, nodes, bytes, progressMs);
+  const { conditions, quotaBytes, requestLimits } = scenario.setup;
+  const largestBytes = Math.min(LARGE_BYTES, (requestLimits?.requestBytesMax ?? Infinity) / 2);
+  const bytes = conditions?.bytesPerMs && quotaBytes === undefined ? largestBytes : 0;
+  const leaderTerm = () => inspect(cluster.leader())?.context.currentTerm;
+  serve(core, 0);
+  for (let leaders = 1; ; leaders++) {
+    const term = leaderTerm();
+    serve(core.slice(0, 1), bytes);
+    if (term !== undefined && term === leaderTerm()) break;
+    if (leaders === LEADERS_MAX) cluster.violate(STABLE_TERMS, "every write causes an election");
+  }
+  // The supervisor of the liveness phase restarts it.
+  cluster.act(() => cluster.leader()?.kill());
+  serve(core, 0);
+  applyConditions(cluster, null);
+  cluster.run(exchangeMs(scenario.setup));
+}
+
+/** Each node must commit a write of `bytes`, serve a linearizable read, and report ready. */
+export function demandService(run: Run, nodes: Core, bytes: number, progressMs: number): void {
+  const { cluster, scenario } = run;
+  const requestMs = REQUEST_MS + REQUEST_EXCHANGES_MAX * exchangeMs(scenario.setup, bytes);
+  const context = trusted(requestMs);
+  const target = { key: textToKey("slow"), condition: null, idempotencyKey: null };
+  const value = { kind: "text", text: "x".repeat(bytes) } as const;
+  // A full quota still admits a delete.
+  const command = toCommand(bytes ? { op: "set", ...target, value } : { op: "delete", ...target });
+  const waiting = new Map<SimulatedNode, string>();
+  const send = (node: SimulatedNode, kind: "write" | "read"): void => {
+    const settle = (end: unknown) => {
+      const unready = kind === "read" ? node.running?.actor.handle.status.notReadyReason() : null;
+      const problem = end instanceof Error || typeof end === "string" ? end : unready;
+      if (problem) {
+        waiting.set(node, `a ${kind} on node ${node.id}: ${problem}`);
+        cluster.clock.schedule(RETRY_MS, () => send(node, kind));
+      } else if (kind === "write") cluster.clock.schedule(0, () => send(node, "read"));
+      else waiting.delete(node);
+    };
+    node.ask(settle, (actor, answer) => {
+      if (kind === "write") inspect(actor).proposals.propose(command, context, answer);
+      else actor.handle.execute({ kind: "catchUp" }, context, answer);
+    });
+  };
+  for (const node of nodes) {
+    waiting.set(node, `node ${node.id} does not respond`);
+    cluster.act(() => send(node, "write"));
+  }
+  const boundMs = progressMs + recoveryDelayMs(scenario.setup) + catchUpMs(run) + requestMs;
+  if (cluster.runUntil(() => waiting.size === 0, boundMs)) return;
+  cluster.violate(PROGRESS, `after ${boundMs} ms: ${[...waiting.values()].join("; ")}`);
+}
+
+/** The time to send the largest snapshot, at one window of chunks per round trip. */
+function catchUpMs({ cluster, scenario }: Run): number {
+  const { snapshotChunkBytes, snapshotChunksMax } = cluster.recipe.limits.window;
+  const sizes = cluster.nodes.map((node) => inspect(node)?.context.snapshot?.byteLength ?? 0);
+  const bytes = Math.max(...sizes);
+  const windows = Math.ceil(bytes / (snapshotChunkBytes * snapshotChunksMax));
+  const { setup } = scenario;
+  return windows * (setup.conditions?.roundTripMs ?? 0) + exchangeMs(setup, bytes);
+}
