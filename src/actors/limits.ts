@@ -2,7 +2,6 @@
  * Collects the tuning values of a node, so that tests and the simulator can replace any of them.
  * Each is defined beside its module. Limits that are promises to users are in `model/limits.ts`.
  */
-import { STUCK_CHECKS_MAX } from "../machines/raft/leadership";
 import { defaultWindow } from "../machines/raft/progress";
 import { defaultDownloadLimits } from "./backups/downloads";
 import { defaultOutboxLimits } from "./dispatch/effect-runner";
@@ -68,8 +67,8 @@ export const defaultLimits = {
 export type NodeLimits = Readonly<typeof defaultLimits>;
 
 /**
- * Raises every limit that waits for a peer. The election timeout is the operator's upper bound for
- * a round trip, because no election succeeds over a slower network. `handOverTimeoutMs` stays
+ * Raises every limit that waits for a peer. The defaults allow for round trips of 1 s, and a longer
+ * election timeout is the operator's upper bound for a round trip. `handOverTimeoutMs` stays
  * fixed: a stop must end within 5 s, and the transfer continues once `TimeoutNow` is sent.
  */
 export function scaleLimits(limits: NodeLimits, electionTimeoutMs: number): NodeLimits {
@@ -81,8 +80,7 @@ export function scaleLimits(limits: NodeLimits, electionTimeoutMs: number): Node
     lateAnswerMs: atLeast(limits.lateAnswerMs, 0.2),
     lagMsMax: atLeast(limits.lagMsMax, 2),
     caughtUpLagMsMax: atLeast(limits.caughtUpLagMsMax, 1),
-    // A write can wait for two syncs, each as slow as the quorum check allows.
-    leaderStallMsMax: atLeast(limits.leaderStallMsMax, 2 * STUCK_CHECKS_MAX),
+    leaderStallMsMax: atLeast(limits.leaderStallMsMax, 12),
     // One round trip to the leader, the leader's round in progress, and the round for this read.
     readIndexTimeoutMs: atLeast(limits.readIndexTimeoutMs, 3),
     renewalTimeoutMs: atLeast(limits.renewalTimeoutMs, 3),

@@ -90,6 +90,7 @@ export class NodeActor {
       onFault: (address, fault) =>
         this.#options.logger("warn", "a link failed", { address, fault }),
       onMessage: (from, bytes) => inbox.onMessage(from, bytes),
+      onBytesArrived: (peer, direction) => inbox.onBytesArrived(peer, direction),
     });
     membership.onListening();
     return started;

@@ -129,7 +129,11 @@ function buildNode<Observer extends NodeObserver>(
     ...watching,
     listen,
     seed: `${identity.diskId}/${identity.incarnation}`,
-    limits: { ...linkLimitsFor(timing.electionTimeoutMs), ...setup.linkLimits },
+    limits: {
+      ...linkLimitsFor(timing.electionTimeoutMs),
+      backlogReportMs: timing.heartbeatIntervalMs,
+      ...setup.linkLimits,
+    },
     listedPeers: naming?.peers,
     onInquiry: (inquiry, reply) => node.parts.roster.answer(inquiry, submit, reply),
   });

@@ -140,6 +140,11 @@ export class FrameReader {
   /** `bodyBytesMax` may change between chunks. It is small until the handshake completes. */
   constructor(public bodyBytesMax: number = defaultFrameLimits.frameBytesMax) {}
 
+  /** Whether the last chunk ended within a frame. */
+  get isWithinFrame(): boolean {
+    return this.gatheredBytes > 0;
+  }
+
   /**
    * Emits every frame that `chunk` completes. The listener may keep the bodies. Throws
    * `MalformedError`, after which the reader must not be used.

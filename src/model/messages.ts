@@ -314,3 +314,6 @@ export type PeerMessage =
       readonly request: PeerRequest;
     }
   | { readonly kind: "answer"; readonly id: number; readonly response: PeerResponse };
+
+/** Whether a message travels from a peer to this node, or from this node to a peer. */
+export type Direction = "inbound" | "outbound";

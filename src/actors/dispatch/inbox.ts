@@ -8,6 +8,7 @@ import type { CommandResult } from "../../model/command";
 import { RequestError } from "../../model/errors";
 import type {
   AppendEntries,
+  Direction,
   Hello,
   NodeReport,
   PeerMessage,
@@ -51,7 +52,7 @@ export interface InboxOptions {
   readonly host: RaftHost;
   readonly lag: ReplicationLag;
   readonly log: LogStore;
-  readonly progress: Pick<ProgressMonitor, "onLeaderStall">;
+  readonly progress: Pick<ProgressMonitor, "onBytesArrived" | "onLeaderStall">;
   readonly proposals: Proposals;
   readonly reads: Reads;
   readonly requests: PeerRequests;
@@ -90,6 +91,15 @@ export class Inbox {
     if (peerMessage.kind === "request") this.#onRequest(from.nodeId, peerMessage);
     else if (peerMessage.kind === "raft") this.#onRaftMessage(sender, peerMessage);
     else requests.onResponse(from.nodeId, peerMessage.id, peerMessage.response);
+  }
+
+  /** The bytes of an unfinished message are contact, because heartbeats wait behind them. */
+  onBytesArrived(peer: NodeId, direction: Direction): void {
+    const { clock, host, lag, progress, view } = this.#options;
+    view.lastContactMs.set(peer, clock.nowMs());
+    host.step({ type: "bytes.arrived", peer, direction });
+    progress.onBytesArrived(peer, direction);
+    if (host.hasLeader) lag.onLeaderContact();
   }
 
   /** Reports a change in the free-space flag that peers include in every Raft message. */

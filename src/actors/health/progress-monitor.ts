@@ -8,7 +8,14 @@
  * A stall also pauses the cluster time. No renewal can commit, so leases would otherwise expire
  * under holders that are alive.
  */
-import { knownFullDisks, majority, otherVoters, votersOf } from "../../machines/raft/context";
+import {
+  isVoter,
+  knownFullDisks,
+  majority,
+  otherVoters,
+  votersOf,
+} from "../../machines/raft/context";
+import type { Direction } from "../../model/messages";
 import type { NodeId } from "../../model/types";
 import type { KvReader } from "../../store/kv/kv-reader";
 import type { ClusterTime } from "../raft/cluster-time";
@@ -29,11 +36,14 @@ export const defaultProgressLimits = {
 };
 export type ProgressLimits = Readonly<typeof defaultProgressLimits>;
 
+/** `leaderStallMsMax` doubles for each further term without a commit, at most this often. */
+const STALL_DOUBLINGS_MAX = 3;
+
 export interface ProgressMonitorOptions {
   readonly clock: Clock;
   readonly limits: ProgressLimits & Pick<LagLimits, "lagMsMax">;
   readonly host: Pick<RaftHost, "context" | "step">;
-  readonly projection: Pick<KvReader, "appliedIndex" | "memoryUsage" | "workUnits">;
+  readonly projection: Pick<KvReader, "appliedIndex" | "appliedTerm" | "memoryUsage" | "workUnits">;
   readonly proposals: { readonly longestWaitMs: number };
   readonly time: Pick<ClusterTime, "setPaused">;
 }
@@ -60,6 +70,10 @@ export class ProgressMonitor implements Module {
   #reportedMs = 0;
   /** Null unless this node leads and is stalled. */
   #lastWork: { readonly work: Work; readonly idleMs: number } | null = null;
+  /** When data that writes wait for last crossed a slow link. */
+  #transferredMs = Number.NEGATIVE_INFINITY;
+  /** Peers whose link closed since this leader's last progress. They get the same bytes again. */
+  readonly #reconnected = new Set<NodeId>();
 
   constructor(options: ProgressMonitorOptions) {
     this.#options = options;
@@ -78,6 +92,37 @@ export class ProgressMonitor implements Module {
     if (this.#stall !== null) this.#pauseTimeIfStalled();
   }
 
+  onPeerLost(peer: NodeId): void {
+    this.#reconnected.add(peer);
+  }
+
+  /** Called while a message crosses a slow link. */
+  onBytesArrived(peer: NodeId, direction: Direction): void {
+    const { clock, host } = this.#options;
+    const isWork =
+      peer === host.context.leaderId || (direction === "outbound" && this.#awaits(peer));
+    if (isWork) this.#transferredMs = clock.nowMs();
+  }
+
+  /** Whether this node leads, and is sending the peer an entry that it needs for the next commit. */
+  #awaits(peer: NodeId): boolean {
+    const { context } = this.#options.host;
+    const { commitIndex, leadership } = context;
+    if (leadership === null || this.#reconnected.has(peer) || !isVoter(context, peer)) return false;
+    return Math.max(commitIndex, leadership.matchIndex.get(peer) ?? 0) < this.#nextIndex;
+  }
+
+  /** Entries of earlier terms commit only together with the first entry of the leader's term. */
+  get #nextIndex(): number {
+    const { host, projection } = this.#options;
+    return Math.max(projection.appliedIndex + 1, host.context.leadership?.firstIndex ?? 0);
+  }
+
+  get #isTransferring(): boolean {
+    const { clock, limits } = this.#options;
+    return clock.nowMs() - this.#transferredMs <= limits.progressCheckMs;
+  }
+
   /** How long writes through this node have been unable to complete, or 0 if they can. */
   get stalledMs(): number {
     const ownMs = this.#ownStallMs;
@@ -87,7 +132,8 @@ export class ProgressMonitor implements Module {
 
   /** Whether the stall is long enough to send clients elsewhere. */
   get isStalled(): boolean {
-    return this.stalledMs >= this.#options.limits.lagMsMax && !this.#lacksDiskSpace;
+    const isLong = this.stalledMs >= this.#options.limits.lagMsMax;
+    return isLong && !this.#lacksDiskSpace && !this.#isTransferring;
   }
 
   /** Called for each `AppendEntries` of the current leader. */
@@ -142,14 +188,15 @@ export class ProgressMonitor implements Module {
     time.setPaused(this.#ownStallMs >= limits.timedStallMsMax);
   }
 
-  /** A leader keeps its role while it applies a large entry, or a needed voter catches up. */
+  /** A leader keeps its role while it sends or applies a large entry, or a needed voter catches up. */
   #checkLeader(): void {
     const { host, limits } = this.#options;
     const last = this.#lastWork;
     const work = this.#stall === null || this.#lacksDiskSpace ? null : this.#measureWork();
-    if (work === null) this.#lastWork = null;
-    else if (last === null || hasAdvanced(work, last.work)) this.#lastWork = { work, idleMs: 0 };
-    else {
+    if (work === null || last === null || hasAdvanced(work, last.work)) {
+      this.#lastWork = work && { work, idleMs: 0 };
+      this.#reconnected.clear();
+    } else if (!this.#isTransferring) {
       const idleMs = last.idleMs + limits.progressCheckMs;
       this.#lastWork = { work: last.work, idleMs };
       if (idleMs >= this.#idleMsMax) host.step({ type: "progress.stalled", idleMs });
@@ -163,9 +210,11 @@ export class ProgressMonitor implements Module {
       const transfer = host.context.leadership?.progress.get(voter)?.transfer ?? null;
       return transfer !== null && transfer.acknowledgedBytes === transfer.snapshot.byteLength;
     });
-    if (!isLoading) return limits.leaderStallMsMax;
+    const failedTerms = Math.max(0, host.context.currentTerm - projection.appliedTerm - 1);
+    const stallMsMax = limits.leaderStallMsMax * 2 ** Math.min(failedTerms, STALL_DOUBLINGS_MAX);
+    if (!isLoading) return stallMsMax;
     const { dataBytes, historyBytes } = projection.memoryUsage;
-    return limits.leaderStallMsMax + (dataBytes + historyBytes) / limits.loadBytesPerMsMin;
+    return stallMsMax + (dataBytes + historyBytes) / limits.loadBytesPerMsMin;
   }
 
   /** Returns null unless this node leads. */
@@ -174,11 +223,9 @@ export class ProgressMonitor implements Module {
     const { appliedIndex, workUnits: applyUnits } = this.#options.projection;
     const { currentTerm: term, leadership } = context;
     if (leadership === null) return null;
-    // Entries of earlier terms commit only together with the first entry of this term.
-    const nextIndex = Math.max(appliedIndex + 1, leadership.firstIndex);
     let [storedEntries, snapshotBytes] = [0, 0];
     for (const voter of otherVoters(context)) {
-      storedEntries += Math.min(leadership.matchIndex.get(voter) ?? 0, nextIndex);
+      storedEntries += Math.min(leadership.matchIndex.get(voter) ?? 0, this.#nextIndex);
       snapshotBytes += leadership.progress.get(voter)?.transfer?.acknowledgedBytes ?? 0;
     }
     return { term, appliedIndex, applyUnits, storedEntries, snapshotBytes };

@@ -73,6 +73,11 @@ export class ReplicationLag implements Module {
     this.#update();
   }
 
+  /** Extends the contact with a leader. After a long silence, only a commit index restores it. */
+  onLeaderContact(): void {
+    if (this.hasRecentLeader) this.#lastContactMs = this.#options.clock.nowMs();
+  }
+
   onApplied(): void {
     if (this.#target !== null) this.#update();
   }

@@ -23,6 +23,8 @@ export interface AcceptedLinkHandlers {
   /** Called when the handshake succeeds, before any message. */
   onHandshake(hello: Hello): void;
   onMessage(from: Hello, message: Uint8Array): void;
+  /** See `TransportHandlers`. */
+  onBytesArrived(from: Hello): void;
   readonly onInquiry: InquiryHandler | undefined;
   onClosed(reason: string, faulty: boolean): void;
 }
@@ -37,6 +39,8 @@ export class AcceptedLink implements FrameHandlers {
   private reportsNextBytes = false;
   /** When this side last sent a hello or pong, or null before the handshake. */
   private respondedMs: number | null = null;
+  /** When a chunk last began with a new frame, or the bytes since then were last reported. */
+  private unreportedSinceMs = 0;
   /** A connection that begins with an inquiry never becomes a link. */
   private isInquiry = false;
 
@@ -73,7 +77,7 @@ export class AcceptedLink implements FrameHandlers {
   }
 
   onBytes(): void {
-    this.pongIfPingIsLate();
+    this.reportBacklog();
     if (!this.reportsNextBytes) return;
     this.reportsNextBytes = false;
     this.machine.send({ type: "bytes.received" });
@@ -99,13 +103,20 @@ export class AcceptedLink implements FrameHandlers {
   }
 
   /**
-   * On a slow link, a ping can be queued after megabytes of data. An unsolicited pong shows the
-   * sender that its data is arriving, so that it does not reconnect and resend.
+   * On a slow link, heartbeats and pings can be queued after megabytes of data. While chunks keep
+   * ending within a frame, their arrival takes the place of heartbeats on this node. An unsolicited
+   * pong does the same for the sender, and keeps it from reconnecting if its ping is late.
    */
-  private pongIfPingIsLate(): void {
-    if (this.respondedMs === null) return;
+  private reportBacklog(): void {
+    if (this.peer === null || this.respondedMs === null) return;
     const { clock, limits } = this.environment;
-    if (clock.nowMs() - this.respondedMs > 2 * limits.connection.pingIntervalMs) this.sendPong();
+    const nowMs = clock.nowMs();
+    if (!this.stream.isWithinFrame) this.unreportedSinceMs = nowMs;
+    if (nowMs - this.unreportedSinceMs >= limits.backlogReportMs) {
+      this.unreportedSinceMs = nowMs;
+      this.sendPong();
+      this.handlers.onBytesArrived(this.peer);
+    } else if (nowMs - this.respondedMs > 2 * limits.connection.pingIntervalMs) this.sendPong();
   }
 
   private sendPong(): void {

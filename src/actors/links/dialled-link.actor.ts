@@ -25,6 +25,8 @@ export interface DialledLinkHandlers {
   onLost(reason: string): void;
   /** Called when a connection fails to open, or closes before the end of its handshake. */
   onDialFailed(): void;
+  /** Called when the peer reports that it is receiving a backlog. */
+  onBytesArrived(): void;
   onRefusedByPeer(refusal: Refusal): void;
   onRefusedByUs(refusal: Refusal): void;
   onStopped(): void;
@@ -39,6 +41,9 @@ export class DialledLink implements FrameHandlers {
   private aliveMs: number | null = null;
   /** When the last ping was sent. Only one is unanswered at a time. */
   private pingedMs = 0;
+  private pongsSincePing = 0;
+  /** Whether the peer was reporting a backlog when the last ping was sent. */
+  private isPingQueued = false;
   private readonly roundTrips = new Histogram();
   /** Whether an attempt to connect has failed since the link was last open. */
   hasDialFailed = false;
@@ -108,9 +113,7 @@ export class DialledLink implements FrameHandlers {
         this.machine.send({ type: "greeting.refused", refusal: decodeRefusal(body), by: "peer" });
         break;
       case "pong":
-        this.roundTrips.observe((this.environment.clock.nowMs() - this.pingedMs) / 1_000);
-        this.recordActivity();
-        this.machine.send({ type: "pong.received" });
+        this.onPong();
         break;
       default:
         throw new MalformedError("link", `a ${type} frame on an outgoing connection`);
@@ -134,6 +137,16 @@ export class DialledLink implements FrameHandlers {
 
   onFault(reason: string): void {
     this.onClosed(reason);
+  }
+
+  /** A pong that answers a ping shows only that the process runs, so it is not reported. */
+  private onPong(): void {
+    const isAnswer = this.machine.snapshot().matches({ open: "asked" }) && !this.isPingQueued;
+    if (isAnswer) this.roundTrips.observe((this.environment.clock.nowMs() - this.pingedMs) / 1_000);
+    this.pongsSincePing++;
+    this.recordActivity();
+    this.machine.send({ type: "pong.received" });
+    if (!isAnswer && this.open) this.handlers.onBytesArrived();
   }
 
   private recordActivity(): void {
@@ -169,6 +182,9 @@ export class DialledLink implements FrameHandlers {
         break;
       case "sendPing":
         this.pingedMs = this.environment.clock.nowMs();
+        // A long round trip alone causes two pongs: one for the late ping, and its answer.
+        this.isPingQueued = this.pongsSincePing > 2;
+        this.pongsSincePing = 0;
         this.stream?.send("ping");
         break;
       case "reportOpen":

@@ -62,6 +62,11 @@ export class FramedStream implements StreamHandlers {
     return detail === null ? null : { code: "impostor", detail };
   }
 
+  /** Whether only a part of the latest frame has arrived. */
+  get isWithinFrame(): boolean {
+    return this.reader.isWithinFrame;
+  }
+
   /** Raises the frame size limit after a successful handshake. */
   raiseFrameLimit(frameBytesMax: number): void {
     this.reader.bodyBytesMax = frameBytesMax;

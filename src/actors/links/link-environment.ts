@@ -28,6 +28,8 @@ export interface LinkLimits extends FrameLimits {
   readonly handshakeBytesMax: number;
   /** Maximum number of inbound connections, including those still in the handshake. */
   readonly acceptedLinksMax: number;
+  /** How often the bytes of unfinished messages are reported: once per heartbeat interval. */
+  readonly backlogReportMs: number;
   readonly connection: ConnectionTimings;
   readonly acceptance: AcceptanceTimings;
 }
@@ -35,6 +37,7 @@ export const defaultLinkLimits: LinkLimits = {
   ...defaultFrameLimits,
   handshakeBytesMax: 64 * 1024,
   acceptedLinksMax: 64,
+  backlogReportMs: 100,
   connection: defaultConnectionTimings,
   acceptance: defaultAcceptanceTimings,
 };

@@ -138,6 +138,7 @@ export class PeerLinks implements Transport {
       onLost: (reason) =>
         handlers.onLost(peer.id, this.closing.has(link) ? this.closeReason(peer) : reason),
       onDialFailed: () => this.reportIfUnreachable(peer.id, handlers),
+      onBytesArrived: () => handlers.onBytesArrived?.(peer.id, "outbound"),
       onRefusedByPeer: (refusal) => handlers.onRefused(peer.id, refusal),
       onRefusedByUs: ({ detail }) => handlers.onFault?.(peer.address, `refused: ${detail}`),
       onStopped: () => {
@@ -169,6 +170,7 @@ export class PeerLinks implements Transport {
       onInquiry: this.options.onInquiry,
       onHandshake: (hello) => this.registerInbound(link, hello, handlers),
       onMessage: (from, message) => handlers.onMessage(from, message),
+      onBytesArrived: ({ nodeId }) => handlers.onBytesArrived?.(nodeId, "inbound"),
       onClosed: (reason, faulty) => {
         this.unregisterInbound(link, handlers);
         if (faulty) handlers.onFault?.(link.remote, reason);

@@ -5,7 +5,7 @@
  */
 import type { Histogram } from "../../base/histogram";
 import type { Inquiry, InquiryReply, ListedPeer } from "../../model/enrollment";
-import type { Hello, Refusal } from "../../model/messages";
+import type { Direction, Hello, Refusal } from "../../model/messages";
 import type { Address, NodeId } from "../../model/types";
 
 /** A node to dial. */
@@ -56,6 +56,8 @@ export interface TransportHandlers {
   onInboundClosed?(peer: NodeId): void;
   /** An attempt to connect to the peer failed, and there is no inbound link from it either. */
   onUnreachable?(peer: NodeId): void;
+  /** Part of a message has crossed a slow link. Called about once per `backlogReportMs`. */
+  onBytesArrived?(peer: NodeId, direction: Direction): void;
   /** A peer refused this node. */
   onRefused(peer: NodeId, refusal: Refusal): void;
   /** Delivers one encoded message (`codec/messages`) from a peer that completed the handshake. */

@@ -12,7 +12,7 @@ export const defaultPeerRequestLimits = {
   /** How long a former leader may still respond after another one is known. */
   lateAnswerMs: 100,
   /** How long to wait for the status or the state hashes of a peer that is alive. */
-  peerAnswerTimeoutMs: 600,
+  peerAnswerTimeoutMs: 1500,
 };
 export type PeerRequestLimits = Readonly<typeof defaultPeerRequestLimits>;
 

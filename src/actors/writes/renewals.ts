@@ -18,7 +18,7 @@ export const defaultRenewalLimits = {
   renewalsEveryMs: 250,
   /** A batch with this many leases is proposed at once. */
   renewalBatchLeasesMax: 10_000,
-  /** Timeout for committing a batch. */
+  /** Timeout for committing a batch, unless one of its callers waits longer. */
   renewalTimeoutMs: 5000,
 };
 export type RenewalLimits = Readonly<typeof defaultRenewalLimits>;
@@ -32,6 +32,7 @@ export interface RenewalsOptions {
 
 interface Renewal {
   readonly leases: readonly LeaseId[];
+  readonly timeoutMs: number;
   readonly deadline: Deadline;
   readonly settle: Settle<readonly number[]>;
 }
@@ -68,7 +69,7 @@ export class Renewals implements Module {
     const deadline = deadlines.add(nowMs + timeoutMs, () =>
       settle(timedOut("the leases may have been renewed", "unknown")),
     );
-    this.#waiting.push({ leases, settle, deadline });
+    this.#waiting.push({ leases, settle, deadline, timeoutMs });
     this.#leaseCount += leases.length;
     if (isUrgent || this.#leaseCount >= limits.renewalBatchLeasesMax) {
       this.#send();
@@ -108,7 +109,11 @@ export class Renewals implements Module {
       }
     };
     const account = this.#isAnonymous ? ANONYMOUS : NO_ACCOUNT;
-    proposals.propose(command, { account, timeoutMs: limits.renewalTimeoutMs }, settle);
+    const timeoutMs = callers.reduce(
+      (ms, caller) => Math.max(ms, caller.timeoutMs),
+      limits.renewalTimeoutMs,
+    );
+    proposals.propose(command, { account, timeoutMs }, settle);
   }
 
   #settle({ deadline, settle }: Renewal, result: readonly number[] | RequestError): void {

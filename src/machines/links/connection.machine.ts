@@ -26,8 +26,9 @@ export interface ConnectionTimings extends BackoffBounds {
   readonly flushTimeoutMs: number;
 }
 export const defaultConnectionTimings: ConnectionTimings = {
-  connectTimeoutMs: 2_000,
-  handshakeTimeoutMs: 2_000,
+  // An inquiry needs the most round trips: TCP, TLS and its own. Each may take 1 s.
+  connectTimeoutMs: 4_000,
+  handshakeTimeoutMs: 4_000,
   pingIntervalMs: 1_000,
   silenceTimeoutMs: 3_000,
   backoffMsMin: 50,

@@ -36,6 +36,20 @@ export function drawElectionTimeout(context: RaftContext): RaftUpdate {
   return { context: { random, electionDelayMs, timeoutDivisor, electionPenaltyMs: 0 } };
 }
 
+/** The election timeout grows to at most 64 times its length. */
+export const BACKOFF_DOUBLINGS_MAX = 6;
+
+/**
+ * Deviation: each further term without a leader doubles the timeout, until an election fits into
+ * it. A leader's first entry resets it, and pre-vote keeps a partition from raising it. It only
+ * delays a campaign. Tested in `test/simulation/slow-hardware.slow.test.ts`.
+ */
+export function backOff({ currentTerm, electionDelayMs, leaderId, log }: RaftContext): RaftUpdate {
+  const doublings = Math.min(currentTerm - log.lastTerm - 1, BACKOFF_DOUBLINGS_MAX);
+  if (leaderId !== null || doublings <= 0) return NO_UPDATE;
+  return { context: { electionDelayMs: electionDelayMs * 2 ** doublings } };
+}
+
 /** Two timeouts for the others to start an election, and two more to repeat a split vote. */
 const STALLED_PENALTY_TIMEOUTS = 4;
 
@@ -178,8 +192,9 @@ export function denyVote(context: RaftContext, { sender }: On<"RequestVote">): R
  */
 export function beginPreCampaign(context: RaftContext): RaftUpdate {
   const term = nextTerm(context.currentTerm);
+  const election = { ...context.election, granted: new Set([context.id]), transfer: false };
   return {
-    context: { leaderId: null, election: { granted: new Set([context.id]), transfer: false } },
+    context: { leaderId: null, election },
     effects: otherVoters(context).map((to) => ({
       type: "send",
       to,
@@ -262,12 +277,40 @@ export function recordGrant({ election }: RaftContext, voter: NodeId): RaftUpdat
 }
 
 /** "A candidate wins an election if it receives votes from a majority" (§5.2), its own included. */
-export function hasVoteQuorum(context: RaftContext): boolean {
-  const granted = context.election?.granted;
+export const hasVoteQuorum = (context: RaftContext): boolean =>
+  isQuorum(context, context.election?.granted);
+
+function isQuorum(context: RaftContext, granted: ReadonlySet<NodeId> | undefined): boolean {
   if (!granted?.has(context.id) || !isAheadOfPeers(context, getLastEntry(context))) return false;
   const voters = votersOf(context);
   return voters.filter((voter) => granted.has(voter.id)).length >= majority(voters.length);
 }
+
+/**
+ * Keeps a campaign open during the pre-vote that follows its timeout. A vote holds for its whole
+ * term. The node's term and log stay as the voters saw them, because it becomes a follower or
+ * begins another campaign before either changes, and both discard these votes.
+ */
+export const keepVotes = ({ election }: RaftContext): RaftUpdate => ({
+  context: { election: election && { ...election, lateVotes: election.granted } },
+});
+
+/** Counts a vote for the campaign that timed out, by the same rules as a candidate. */
+export function recordLateVote(
+  context: RaftContext,
+  event: On<"RequestVoteReply" | "hardState.durable">,
+): RaftUpdate {
+  const { election } = context;
+  if (election?.lateVotes === undefined) return NO_UPDATE;
+  const candidate = { ...context, election: { ...election, granted: election.lateVotes } };
+  const isOwn = event.type === "hardState.durable";
+  const update = isOwn ? recordOwnVote(candidate, event) : recordVote(candidate, event);
+  const lateVotes = update.context?.election?.granted ?? election.lateVotes;
+  return { context: { election: { ...election, lateVotes } } };
+}
+
+export const hasLateVoteQuorum = (context: RaftContext): boolean =>
+  isQuorum(context, context.election?.lateVotes);
 
 /** Starts an election that the leader requested, which bypasses its lease (Thesis §4.2.3). */
 export const campaignAtOnce = (): RaftUpdate => ({

@@ -13,10 +13,19 @@ export function receiveEntries(context: RaftContext, event: On<"AppendEntries">)
   if (!matchesPrevious(context, event.message)) {
     return inOrder(context, event, followLeader, rejectEntries);
   }
-  return isCommitNotification(context, event.message)
-    ? inOrder(context, event, followLeader, commit)
-    : inOrder(context, event, followLeader, replaceTail, commit, acknowledgeIfDurable);
+  if (isCommitNotification(context, event.message)) {
+    return inOrder(context, event, followLeader, commit);
+  }
+  const reply = isRepeatedProbe(context, event.message) ? acknowledge : acknowledgeIfDurable;
+  return inOrder(context, event, followLeader, replaceTail, commit, reply);
 }
+
+/**
+ * A probing leader repeats its entries in place of a heartbeat. It needs a reply to each round even
+ * during a long sync, or it steps down. The reply reports only durable entries, as always.
+ */
+const isRepeatedProbe = (context: RaftContext, message: AppendEntries): boolean =>
+  message.round > context.leaderRound && message.prevLogIndex < context.verifiedIndex;
 
 /**
  * Whether the message only advances the commit index. It needs no reply, which would repeat the

@@ -85,6 +85,22 @@ function recordContact(context: RaftContext, { message, sender }: Reply): Leader
   return { ...leadership, responded, acknowledgedRound };
 }
 
+/**
+ * Counts a peer in the quorum check while heartbeats or their replies wait behind a large message.
+ * It raises no round and no `matchIndex`, so it confirms no read and commits nothing.
+ */
+export function countBytesAsContact(context: RaftContext, event: On<"bytes.arrived">): RaftUpdate {
+  const { leadership, peers } = context;
+  const { direction, peer } = event;
+  assert(leadership !== null, "only a leader checks its quorum");
+  const diskId = peers.get(peer)?.diskId;
+  if (diskId === undefined || !isTrusted(context, peer, diskId)) return NO_UPDATE;
+  const responded = new Set(leadership.responded).add(peer);
+  const after = { ...context, leadership: { ...leadership, responded } };
+  if (direction === "inbound") return { context: after };
+  return stepReplicators(after, "bytes.arrived", null, peer);
+}
+
 function raise<T extends number>(map: ReadonlyMap<NodeId, T>, id: NodeId, value: T) {
   return (map.get(id) ?? 0) >= value ? map : new Map(map).set(id, value);
 }

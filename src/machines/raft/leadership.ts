@@ -18,7 +18,7 @@ import { appendNoop } from "./leader";
 import { appendConfiguration, bindFounders } from "./membership";
 import { beginProgress } from "./progress";
 import { abandonReceiving } from "./snapshots";
-import type { On, OwnDisk, RaftContext, RaftUpdate } from "./types";
+import type { On, RaftContext, RaftUpdate } from "./types";
 
 /**
  * Initializes leader state. A leader has every committed entry, so it drops any incoming snapshot.
@@ -47,7 +47,7 @@ export function becomeLeader(context: RaftContext): RaftUpdate {
         respondedBefore: new Set(),
         transferTo: null,
         hasSentTimeoutNow: false,
-        ownDisk: null,
+        quorumChecks: 0,
         catchUp: new Map(),
       },
     },
@@ -79,48 +79,38 @@ export function stepDown(context: RaftContext): RaftUpdate {
 }
 
 /**
- * Number of consecutive quorum checks without disk progress after which the leader stops counting
- * itself. A disk that syncs within six election timeouts is merely slow and should not cause an
- * election.
- */
-export const STUCK_CHECKS_MAX = 6;
-
-/**
  * "A leader in Raft steps down if an election timeout elapses without a successful round of
  * heartbeats to a majority of its cluster" (Thesis §6.2), so that clients retry elsewhere.
- *
- * Deviation: the leader counts itself only while its disk works. With a hung disk it can still
- * commit if the followers alone form a majority. Otherwise it must step down.
  */
 export function hasHeardQuorum(context: RaftContext): boolean {
   const voters = votersOf(context);
   const isResponsive = (id: NodeId) =>
-    id === context.id ? !isOwnDiskStuck(context) : context.leadership?.responded.has(id) === true;
+    id === context.id || context.leadership?.responded.has(id) === true;
   return voters.filter(({ id }) => isResponsive(id)).length >= majority(voters.length);
 }
 
-export const isOwnDiskStuck = (context: RaftContext): boolean =>
-  checkOwnDisk(context).stuckChecks >= STUCK_CHECKS_MAX;
+/** A new leader waits this many election timeouts for the first replies of a quorum. */
+export const FIRST_REPLY_CHECKS_MAX = 6;
+
+/**
+ * The first replies take a whole round trip. Later ones are a heartbeat interval apart, however
+ * long the round trip is.
+ */
+export const awaitsFirstReplies = ({ leadership }: RaftContext): boolean =>
+  leadership?.quorumRound === 0 && leadership.quorumChecks + 1 < FIRST_REPLY_CHECKS_MAX;
 
 /** Starts a new quorum check interval, in which every peer must reply again. */
 export function forgetHeard(context: RaftContext): RaftUpdate {
   const { lastFullDiskTransfer: last, leadership } = context;
   assert(leadership !== null, "only a leader checks its quorum");
   const { responded: respondedBefore } = leadership;
-  const ownDisk = checkOwnDisk(context);
+  const quorumChecks = leadership.quorumChecks + 1;
   return {
     context: {
-      leadership: { ...leadership, responded: new Set(), respondedBefore, ownDisk },
+      leadership: { ...leadership, responded: new Set(), respondedBefore, quorumChecks },
       lastFullDiskTransfer: last && { ...last, checks: last.checks + 1 },
     },
   };
-}
-
-/** The disk is stuck if entries are pending and none became durable since the previous check. */
-function checkOwnDisk({ durableIndex, leadership, log }: RaftContext): OwnDisk {
-  const before = leadership?.ownDisk ?? null;
-  const isStuck = durableIndex < log.lastIndex && durableIndex === before?.durableIndex;
-  return { durableIndex, stuckChecks: isStuck ? before.stuckChecks + 1 : 0 };
 }
 
 /** Returns the possible transfer targets, sorted by free disk space and then by log length. */

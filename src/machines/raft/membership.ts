@@ -166,11 +166,15 @@ export function moveMembers(context: RaftContext): RaftUpdate {
  * "The replication of entries to the new server is split into rounds. Each round replicates all the
  * log entries present in the leader's log at the start of the round" (Thesis §4.2.1). A round is
  * examined with each check of the quorum, once per election timeout.
+ *
+ * Deviation: a round covers only the committed entries. On slow hardware, not even the voters store
+ * a new entry within an election timeout. Tested in `test/simulation/slow-hardware.slow.test.ts`.
  */
 export function advanceCatchUp(context: RaftContext): ReadonlyMap<NodeId, CatchUp> {
-  const { leadership, log } = context;
+  const { commitIndex, leadership, log } = context;
   const { learners } = configurationOf(context);
-  const newRound = { target: log.lastIndex, checks: 0, keepsUp: false };
+  const target = hasCommittedInTerm(context) ? commitIndex : log.lastIndex;
+  const newRound = { target, checks: 0, keepsUp: false };
   return new Map(
     learners.map(({ id }) => {
       const round = leadership?.catchUp.get(id);

@@ -78,7 +78,7 @@ const follower = raftSetup.createStateConfig({
       on: { "term.superseded": "awaiting" },
     },
     awaiting: {
-      entry: "drawElectionTimeout",
+      entry: ["drawElectionTimeout", "backOff"],
       always: { guard: "isLoneVoter", target: "#raft.preCandidate" },
       after: {
         electionTimeout: [
@@ -91,6 +91,8 @@ const follower = raftSetup.createStateConfig({
   on: {
     ...onLeaderMessage,
     AppendEntries: { ...onLeaderMessage.AppendEntries, ...fastIn("follower.leased") },
+    // Heartbeats wait behind a large message. No read relies on the lease, so renewing it is safe.
+    "bytes.arrived": { guard: "isFromLeader", target: ".leased" },
     "snapshot.loaded": [{ guard: "isAwaited", actions: ["installSnapshot", "acknowledge"] }, {}],
     "snapshot.failed": { actions: "forgetReceiving" },
     RequestVote: [
@@ -121,10 +123,16 @@ const onLateSnapshot = {
 /** Runs a pre-vote to check that an election can be won before raising the term (Thesis §9.6). */
 const preCandidate = raftSetup.createStateConfig({
   entry: ["beginPreCampaign", "drawElectionTimeout"],
-  always: { guard: "hasVoteQuorum", target: "candidate" },
+  always: [
+    // On slow hardware, the votes of a campaign arrive after its timeout.
+    { guard: "hasLateVoteQuorum", target: "leader" },
+    { guard: "hasVoteQuorum", target: "candidate" },
+  ],
   after: { electionTimeout: { target: "preCandidate", reenter: true } },
   on: {
     PreVoteReply: { actions: "recordPreVote" },
+    RequestVoteReply: { actions: "recordLateVote" },
+    "hardState.durable": { actions: "recordLateVote" },
     RequestVote: [
       { guard: "grantsVote", target: "follower", actions: "grantVote" },
       { actions: "denyVote" },
@@ -136,7 +144,7 @@ const preCandidate = raftSetup.createStateConfig({
     ...onLateSnapshot,
     ...declineClientRequests,
     ...ignoreLeaderEvents,
-    ...ignoring("RequestVoteReply", "TimeoutNow", "hardState.durable"),
+    ...ignoring("TimeoutNow"),
   },
 });
 
@@ -146,9 +154,9 @@ const preCandidate = raftSetup.createStateConfig({
  * (Raft §5.2). After a timeout it runs another pre-vote before raising the term again.
  */
 const candidate = raftSetup.createStateConfig({
-  entry: ["beginCampaign", "drawElectionTimeout"],
+  entry: ["beginCampaign", "drawElectionTimeout", "backOff"],
   always: { guard: "hasVoteQuorum", target: "leader" },
-  after: { electionTimeout: "preCandidate" },
+  after: { electionTimeout: { target: "preCandidate", actions: "keepVotes" } },
   on: {
     "hardState.durable": { actions: "recordOwnVote" },
     RequestVoteReply: { actions: "recordVote" },
@@ -240,8 +248,10 @@ const leader = raftSetup.createStateConfig({
         guard: "hasHeardQuorum",
         actions: ["promoteLearners", "forgetHeard", "awaitQuorumCheck"],
       },
+      { guard: "awaitsFirstReplies", actions: ["forgetHeard", "awaitQuorumCheck"] },
       { target: "follower" },
     ],
+    "bytes.arrived": { actions: "countBytesAsContact" },
     // Heartbeats can succeed while nothing commits, so the quorum check alone would miss this.
     "progress.stalled": { target: "follower", actions: "postponeCampaign" },
     "client.readRequested": { actions: "requestRead", ...fastIn("leader.serving") },
@@ -278,7 +288,7 @@ export const raftMachine = raftSetup.createMachine({
     ],
     "peer.met": { actions: ["notePeerMet", ...automaticChanges] },
     "peer.lost": { actions: "notePeerLost" },
-    ...ignoring("peer.unreachable"),
+    ...ignoring("peer.unreachable", "bytes.arrived"),
     "disk.filled": { actions: "noteFilled" },
     "disk.freed": { actions: "noteFreed" },
     // Every node takes its own snapshots, in any role: "consensus has already been reached when

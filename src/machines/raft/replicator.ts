@@ -33,6 +33,8 @@ export interface ProgressEvents {
   readonly "reply.accepted": Acceptance;
   readonly "reply.rejected": Rejection;
   readonly "chunk.acknowledged": snapshot.ChunkAck;
+  /** The peer is receiving a message over a slow link. */
+  readonly "bytes.arrived": null;
   readonly "link.lost": null;
 }
 
@@ -83,6 +85,7 @@ const probe: Transitions = {
  * snapshot.
  */
 const transfer: Transitions = {
+  "bytes.arrived": [{ do: [snapshot.resetBeats] }],
   // The transfer continues, because the leader retains the entries after this snapshot.
   "log.compacted": [{ do: [replication.skipCompacted] }],
   "round.opened": [{ do: [replication.sendHeartbeat] }],

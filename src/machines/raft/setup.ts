@@ -100,15 +100,21 @@ const guards = {
     event.type === "snapshot.loaded" && snapshots.isAwaited(context, event.snapshot),
   isAboutLeader: ({ context, event }: GuardArgs) =>
     event.type === "peer.unreachable" && event.peer === context.leaderId,
+  isFromLeader: ({ context, event }: GuardArgs) =>
+    event.type === "bytes.arrived" &&
+    event.direction === "inbound" &&
+    event.peer === context.leaderId,
   mayCampaign: ({ context }: GuardArgs) => mayVote(context),
   isLoneVoter: ({ context }: GuardArgs) => election.isLoneVoter(context),
   hasVoteQuorum: ({ context }: GuardArgs) => election.hasVoteQuorum(context),
+  hasLateVoteQuorum: ({ context }: GuardArgs) => election.hasLateVoteQuorum(context),
 
   /** A removed leader "steps down once the C_new entry is committed" (Thesis §4.2.2). */
   hasLeft: ({ context }: GuardArgs) => isRemoved(context, context.id),
   /** The leader's removal is in its log, and not committed yet. */
   isLeaving: ({ context }: GuardArgs) => !isMember(context, context.id),
   hasHeardQuorum: ({ context }: GuardArgs) => leadership.hasHeardQuorum(context),
+  awaitsFirstReplies: ({ context }: GuardArgs) => leadership.awaitsFirstReplies(context),
   hasTransferTarget: ({ context, event }: GuardArgs) =>
     event.type === "transfer.requested" && leadership.transferTarget(context, event.to) !== null,
   /** The transfer target may campaign for the next term at any time. */
@@ -126,6 +132,7 @@ export const raftSetup = base.extend({
     answerWithOwnTerm: actionOn(["received"], terms.answerWithOwnTerm),
 
     drawElectionTimeout: action(election.drawElectionTimeout),
+    backOff: action(election.backOff),
     forgetLeader: action(election.forgetLeader),
     awaitFailoverTurn: action(election.awaitFailoverTurn),
     shortenTimeouts: action(election.shortenTimeouts),
@@ -139,6 +146,8 @@ export const raftSetup = base.extend({
     denyVote: actionOn(["RequestVote"], election.denyVote),
     recordOwnVote: actionOn(["hardState.durable"], election.recordOwnVote),
     recordVote: actionOn(["RequestVoteReply"], election.recordVote),
+    keepVotes: action(election.keepVotes),
+    recordLateVote: actionOn(["RequestVoteReply", "hardState.durable"], election.recordLateVote),
     endCampaign: action(election.endCampaign),
 
     followLeader: actionOn(["InstallSnapshot"], follower.followLeader),
@@ -172,6 +181,7 @@ export const raftSetup = base.extend({
     declineProposals: actionOn(["client.proposed"], leader.declineProposals),
     receiveReply: actionOn(["AppendEntriesReply"], leader.receiveReply),
     receiveChunkReply: actionOn(["InstallSnapshotReply"], leader.receiveChunkReply),
+    countBytesAsContact: actionOn(["bytes.arrived"], leader.countBytesAsContact),
     countOwnDisk: actionOn(["log.durable"], leader.countOwnDisk),
     requestRead: actionOn(["client.readRequested"], leader.requestRead),
     declineRead: actionOn(["client.readRequested"], leader.declineRead),

@@ -93,6 +93,11 @@ export function noteReceived(progress: Progress, _: Leader, { receivedBytes }: C
   };
 }
 
+/** A chunk that is still crossing the link is not overdue. */
+export const resetBeats = (progress: Progress): Next => ({
+  progress: { transfer: { ...activeTransfer(progress), unacknowledgedHeartbeats: 0 } },
+});
+
 export function countBeat(progress: Progress): Next {
   const transfer = activeTransfer(progress);
   return {

@@ -1,5 +1,5 @@
 /** The Raft machine's context, events and effects. */
-import type { OutgoingRaftMessage, RaftMessage } from "../../model/messages";
+import type { Direction, OutgoingRaftMessage, RaftMessage } from "../../model/messages";
 import type {
   Address,
   ConfigurationEntry,
@@ -100,6 +100,8 @@ export interface Election {
   readonly granted: ReadonlySet<NodeId>;
   /** Whether the leader requested this election with TimeoutNow, which bypasses leases. */
   readonly transfer: boolean;
+  /** During a pre-vote: the votes of this node's campaign for `currentTerm`, if that timed out. */
+  readonly lateVotes?: ReadonlySet<NodeId>;
 }
 
 /** Leader-only state (Raft figure 2, "volatile state on leaders"). */
@@ -130,8 +132,8 @@ export interface Leadership {
   readonly transferTo: NodeId | null;
   /** Whether a TimeoutNow was sent in this term. It may arrive at any later time. */
   readonly hasSentTimeoutNow: boolean;
-  /** The leader's disk progress at the last quorum check, or null before the first check. */
-  readonly ownDisk: OwnDisk | null;
+  /** Number of quorum checks in this term. */
+  readonly quorumChecks: number;
   /** Catch-up progress per learner, starting at its first quorum check. */
   readonly catchUp: ReadonlyMap<NodeId, CatchUp>;
 }
@@ -151,19 +153,12 @@ export interface FullDiskTransfer {
 
 /** A learner's round of replication (Thesis §4.2.1). */
 export interface CatchUp {
-  /** The leader's last index when the round began. */
+  /** The leader's commit index when the round began. */
   readonly target: LogIndex;
   /** Number of quorum checks at which the round was still unfinished. */
   readonly checks: number;
   /** Whether the previous round finished within one election timeout. */
   readonly keepsUp: boolean;
-}
-
-/** Write progress of the leader's own disk. */
-export interface OwnDisk {
-  readonly durableIndex: LogIndex;
-  /** Consecutive quorum checks at which entries were pending and none had become durable. */
-  readonly stuckChecks: number;
 }
 
 /** A snapshot that is being received, chunk by chunk. */
@@ -210,6 +205,8 @@ export type RaftEvent =
   | { readonly type: "peer.lost"; readonly peer: NodeId }
   /** Both connections to the peer are closed, and an attempt to reconnect has failed. */
   | { readonly type: "peer.unreachable"; readonly peer: NodeId }
+  /** Part of a message from this peer (inbound) or to it (outbound) has crossed a slow link. */
+  | { readonly type: "bytes.arrived"; readonly peer: NodeId; readonly direction: Direction }
   /** A node's free disk space fell to its reserve. The node can be this one. */
   | { readonly type: "disk.filled"; readonly node: NodeId }
   | { readonly type: "disk.freed"; readonly node: NodeId }

@@ -1,22 +1,14 @@
 import { defaultProgressLimits } from "../../../src/actors/health/progress-monitor";
-import { majority, votersOf } from "../../../src/machines/raft/context";
 import { HUNG_LEADER_STEPS_DOWN } from "../check-names";
 import type { Mutant } from "./mutant";
+import { ignoreStalls } from "./stalls";
 
 export const hungDiskLeads: Mutant = {
   id: "hung-disk-leads",
-  bug: "A leader whose disk hangs still counts itself in the quorum check.",
+  bug: "A leader whose disk hangs keeps its role, although it needs that disk to commit.",
   source: "hashicorp/raft#503, tarantool/tarantool#12292",
   caughtBy: [HUNG_LEADER_STEPS_DOWN],
-  guards: {
-    hasHeardQuorum: ({ context }) => {
-      const voters = votersOf(context);
-      const heard = voters.filter(
-        ({ id }) => id === context.id || context.leadership?.responded.has(id) === true,
-      );
-      return heard.length >= majority(voters.length);
-    },
-  },
+  patches: ignoreStalls,
   // The other two nodes are healthy and connected. One also reaches the leader.
   script: {
     seedsMax: 1,
@@ -28,8 +20,7 @@ export const hungDiskLeads: Mutant = {
       kit.cut(leader, far);
       kit.cut(far, leader);
       kit.set("key", "never durable on two disks", { on: near });
-      // Later, the leader would also step down because nothing commits.
-      kit.run(defaultProgressLimits.leaderStallMsMax / 2);
+      kit.run(defaultProgressLimits.leaderStallMsMax + 2 * defaultProgressLimits.progressCheckMs);
       if (kit.leader().id !== leader.id) return;
       run.cluster.violate(HUNG_LEADER_STEPS_DOWN, `node ${leader.id} leads with a disk that hangs`);
     },

@@ -94,23 +94,26 @@ export const slowFollowerDisks: Script = {
   },
 };
 
+/** Keeps every leader from stepping down over a stall. */
+export const ignoreStalls: NonNullable<Mutant["patches"]> = (countCall) => [
+  replace<RaftHost["step"]>(
+    RaftHost.prototype,
+    "step",
+    (step) =>
+      function (this: RaftHost, event) {
+        if (event.type === "progress.stalled") countCall();
+        else step.call(this, event);
+      },
+  ),
+];
+
 export const stallMutants: readonly Mutant[] = [
   {
     id: "stalled-leader-stays",
     bug: "A leader keeps its role as long as heartbeats succeed, although nothing commits.",
     source: "ours: one entry that fitted no frame stopped all writes",
     caughtBy: [STALLS],
-    patches: (countCall) => [
-      replace<RaftHost["step"]>(
-        RaftHost.prototype,
-        "step",
-        (step) =>
-          function (this: RaftHost, event) {
-            if (event.type === "progress.stalled") countCall();
-            else step.call(this, event);
-          },
-      ),
-    ],
+    patches: ignoreStalls,
     script: hungFollowerDisks,
   },
   {

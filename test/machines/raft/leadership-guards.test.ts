@@ -3,7 +3,6 @@ import { expect, test } from "bun:test";
 import {
   forgetHeard,
   hasHeardQuorum,
-  STUCK_CHECKS_MAX,
   sendTimeoutNow,
   transferOnRemoval,
   transferTarget,
@@ -112,20 +111,9 @@ test.each([
   expect(transferTargets(changed({ fullDisks: new Set(full) }, { matchIndex }))).toEqual(order);
 });
 
-test("a leader counts itself until its disk has made no progress for the maximum of checks", () => {
-  for (const facts of combinations("hasPendingEntries", "isStalled", "isAtLimit")) {
-    const durableIndex = facts.hasPendingEntries ? LAST_INDEX - 1 : LAST_INDEX;
-    const ownDisk = {
-      durableIndex: facts.isStalled ? durableIndex : durableIndex - 1,
-      stuckChecks: STUCK_CHECKS_MAX - (facts.isAtLimit ? 1 : 2),
-    };
-    const hearing = (ids: number[]) =>
-      changed({ durableIndex }, { ownDisk, responded: new Set(ids) });
-    const hasQuorum = [[], [2], [2, 3]].map((ids) => hasHeardQuorum(hearing(ids)));
-    expect([facts, hasQuorum]).toEqual([facts, [false, !holdsAll(facts), true]]);
-    const stuckChecks = facts.hasPendingEntries && facts.isStalled ? ownDisk.stuckChecks + 1 : 0;
-    const { leadership } = forgetHeard(hearing([2])).context;
-    expect(leadership.ownDisk).toEqual({ durableIndex, stuckChecks });
-    expect([leadership.responded, leadership.respondedBefore]).toEqual([new Set(), new Set([2])]);
-  }
+test("a leader counts itself and the peers that replied since the last check", () => {
+  const hearing = (ids: number[]) => changed({}, { responded: new Set(ids) });
+  expect([[], [2], [2, 3]].map((ids) => hasHeardQuorum(hearing(ids)))).toEqual([false, true, true]);
+  const { leadership } = forgetHeard(hearing([2])).context;
+  expect([leadership.responded, leadership.respondedBefore]).toEqual([new Set(), new Set([2])]);
 });

@@ -7,7 +7,6 @@ import {
   votersOf,
 } from "../../../machines/raft/context";
 import { isLoneVoter } from "../../../machines/raft/election";
-import { isOwnDiskStuck } from "../../../machines/raft/leadership";
 import type { RaftContext, RaftEvent } from "../../../machines/raft/types";
 import { membersOf, type NodeId } from "../../../model/types";
 import type { Cause } from "../../runtime/machine-watch";
@@ -79,8 +78,12 @@ function reason(change: RaftChange): string {
 }
 
 /** Returns the voters that granted their vote, including the one that completed the quorum. */
-function grantedBy(before: RaftContext, cause: Cause<RaftEvent>): readonly NodeId[] {
-  const granted = new Set(before.election?.granted);
+function grantedBy(
+  before: RaftContext,
+  cause: Cause<RaftEvent>,
+  earlier = before.election?.granted,
+): readonly NodeId[] {
+  const granted = new Set(earlier);
   if (typeof cause !== "string") {
     if (cause.type === "received") granted.add(cause.from);
     if (cause.type === "hardState.durable") granted.add(before.id);
@@ -95,8 +98,10 @@ const formatTally = (some: readonly NodeId[], context: RaftContext, what: string
 
 const quorumSize = (context: RaftContext): number => majority(votersOf(context).length);
 
-const whyElected = ({ after, cause }: RaftChange, before: RaftContext): string =>
-  `won term ${after.currentTerm} with ${formatTally(grantedBy(before, cause), after, "votes")}`;
+function whyElected({ after, cause }: RaftChange, before: RaftContext): string {
+  const votes = grantedBy(before, cause, before.election?.lateVotes);
+  return `won term ${after.currentTerm} with ${formatTally(votes, after, "votes")}`;
+}
 
 function whyStillLeader({ after, cause, to }: RaftChange, before: RaftContext): string {
   switch (to) {
@@ -191,10 +196,9 @@ function whySteppedDown(before: RaftContext): string {
   const responded = votersOf(before)
     .map((voter) => voter.id)
     .filter((voter) => voter === id || leadership?.responded.has(voter));
-  const disk = isOwnDiskStuck(before) ? ", and its own disk is stalled" : "";
   return (
     `had contact with ${formatTally(responded, before, "voters")} ` +
-    `within ${duration(timing.electionTimeoutMs)}, ${quorumSize(before)} needed${disk}`
+    `within ${duration(timing.electionTimeoutMs)}, ${quorumSize(before)} needed`
   );
 }
 

@@ -1,11 +1,10 @@
 /** Ongaro's thesis on elections: pre-vote (§9.6), leases (§4.2.3), check-quorum (§6.2). */
 import { describe, expect, test } from "bun:test";
-import { STUCK_CHECKS_MAX } from "../../../../src/machines/raft/leadership";
+import { FIRST_REPLY_CHECKS_MAX } from "../../../../src/machines/raft/leadership";
 import { campaign, elect, MachineDriver, preCampaign, timing } from "../../machine-driver";
 import {
   accepted,
   appendEntries,
-  command,
   hardState,
   logOf,
   persists,
@@ -206,7 +205,9 @@ describe('Thesis §6.2 a leader "steps down if an election timeout elapses" in s
   test("§6.2 steps down in the same term if no peer replies", () => {
     const node = new MachineDriver(grown);
     elect(node);
-    const { state, effects } = node.elapse(timing.electionTimeoutMs);
+    const graceMs = FIRST_REPLY_CHECKS_MAX * timing.electionTimeoutMs;
+    expect(node.elapse(graceMs - 1).state).toBe("leader.serving");
+    const { state, effects } = node.elapse(1);
     expect(state).toBe("follower.awaiting");
     expect(effects.at(-1)).toEqual(stepsDown);
     expect(node.context).toMatchObject({ currentTerm: 4, votedFor: 1, leaderId: null });
@@ -226,8 +227,9 @@ describe('Thesis §6.2 a leader "steps down if an election timeout elapses" in s
   test("§6.2 needs replies from two distinct peers with five voters", () => {
     const node = new MachineDriver({ ...grown, voters: votersUpTo(5) });
     elect(node);
-    node.receive(2, accepted({ term: 4, match: 3 }));
-    node.receive(5, accepted({ term: 4, match: 3 }));
+    node.elapse(timing.heartbeatIntervalMs);
+    node.receive(2, accepted({ term: 4, match: 3, round: 1 }));
+    node.receive(5, accepted({ term: 4, match: 3, round: 1 }));
     expect(node.elapse(timing.electionTimeoutMs).state).toBe("leader.serving");
     node.receive(2, accepted({ term: 4, match: 3 }));
     node.receive(2, accepted({ term: 4, match: 4 }));
@@ -241,37 +243,12 @@ describe('Thesis §6.2 a leader "steps down if an election timeout elapses" in s
     expect(node.elapse(10 * timing.electionTimeoutMs).state).toBe("leader.serving");
   });
 
-  const answerAndWait = (node: MachineDriver) => {
-    node.receive(3, rejected({ term: 4, prev: 9, conflict: [1, null] }));
-    return node.elapse(timing.electionTimeoutMs).state;
-  };
-
-  test("stops counting itself while its disk hangs", () => {
+  test("leaves a slow disk of its own to the progress monitor", () => {
     const node = new MachineDriver(grown);
     elect(node);
-    for (let check = 0; check < STUCK_CHECKS_MAX; check++) {
-      expect(answerAndWait(node)).toBe("leader.serving");
-    }
-    expect(answerAndWait(node)).toBe("follower.awaiting");
-  });
-
-  test("keeps counting itself while its disk makes any progress", () => {
-    const node = new MachineDriver(grown);
-    elect(node);
-    const commands = ["a", "b", "c"].map(command);
-    node.hear({ type: "client.proposed", commands });
-    for (let check = 0; check < 3 * STUCK_CHECKS_MAX; check++) {
-      if (check % STUCK_CHECKS_MAX === 0) node.written(node.context.durableIndex + 1);
-      expect(answerAndWait(node)).toBe("leader.serving");
-    }
-  });
-
-  test("remains leader with a hung disk if the followers form a majority", () => {
-    const node = new MachineDriver(grown);
-    elect(node);
-    for (let check = 0; check < 3 * STUCK_CHECKS_MAX; check++) {
-      node.receive(2, rejected({ term: 4, prev: 9, conflict: [1, null] }));
-      expect(answerAndWait(node)).toBe("leader.serving");
+    for (let check = 0; check < 20; check++) {
+      node.receive(3, rejected({ term: 4, prev: 9, conflict: [1, null] }));
+      expect(node.elapse(timing.electionTimeoutMs).state).toBe("leader.serving");
     }
   });
 });

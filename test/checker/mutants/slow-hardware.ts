@@ -1,0 +1,121 @@
+/** Clusters with default flags on slow hardware, and bugs that mistake slow for dead. */
+import { ProgressMonitor } from "../../../src/actors/health/progress-monitor";
+import { updated } from "../../../src/machines/raft/context";
+import { hasVoteQuorum } from "../../../src/machines/raft/election";
+import { receiveEntries } from "../../../src/machines/raft/follower";
+import { countBytesAsContact, hasCommittedInTerm } from "../../../src/machines/raft/leader";
+import { hasHeardQuorum } from "../../../src/machines/raft/leadership";
+import { inspect } from "../../support/inspect";
+import { ELECTED_BY_MAJORITY, PROGRESS, STABLE_TERMS, TRUSTED_DISKS } from "../check-names";
+import { type Conditions, DEFAULT_TIMING, exchangeMs, MEGABIT, recoveryDelayMs } from "../conditions";
+import { type Mutant, replace, ruleOn } from "./mutant";
+import type { Script, Stage } from "./script";
+
+/** By then a new cluster has a leader and the highest command level. */
+const SETTLED_MS = 3000;
+/** The time that a write or a failover may take on fast hardware. */
+const SPARE_MS = 1000;
+
+export type Hardware = Omit<Conditions, "fromMs">;
+
+/** Plays in a settled cluster whose hardware has just become slow. */
+export const onSlowHardware = (hardware: Hardware, nodes: number, play: Script["play"]): Script => ({
+  setup: {
+    nodes,
+    streams: true,
+    timing: DEFAULT_TIMING,
+    conditions: { ...hardware, fromMs: SETTLED_MS },
+  },
+  seedsMax: 2,
+  play(stage) {
+    stage.kit.run(SETTLED_MS + 1);
+    play(stage);
+  },
+});
+
+/** Kills the leader. Its successor must commit within `ms`. */
+export function failOver({ demand, kit, run }: Stage, ms = recoveryDelayMs(run.scenario.setup)): void {
+  kit.kill(kit.leader());
+  const hasCommitted = () => {
+    const context = inspect(kit.cluster.leader())?.context;
+    return context !== undefined && hasCommittedInTerm(context);
+  };
+  demand(PROGRESS, hasCommitted, ms + SPARE_MS);
+}
+
+/** A write must succeed in one exchange, which leaves no time for an election. */
+function writeOnce({ demand, kit, run }: Stage, bytes: number): void {
+  const timeoutMs = exchangeMs(run.scenario.setup, bytes) + SPARE_MS;
+  const written = kit.set("key", "x".repeat(bytes), { on: kit.leader(), timeoutMs });
+  demand(STABLE_TERMS, () => written.isAnswered && !written.error, timeoutMs);
+}
+
+/** One term suffices: a sync for the candidate, two for the voter, and one for the first entry. */
+export const slowVotes = onSlowHardware({ syncMs: 5000 }, 3, (stage) => failOver(stage, 4 * 5000));
+export const slowRivals = onSlowHardware({ syncMs: 1200 }, 5, failOver);
+export const distantVoters = onSlowHardware({ roundTripMs: 1000 }, 3, failOver);
+export const largeValue = onSlowHardware({ bytesPerMs: MEGABIT }, 3, (stage) => writeOnce(stage, 1_000_000));
+
+const neededSlowDisk = onSlowHardware({ syncMs: 5000 }, 3, (stage) => {
+  const { kit } = stage;
+  for (const follower of kit.others(kit.leader()).slice(1)) kit.kill(follower);
+  writeOnce(stage, 1);
+});
+
+export const slowHardwareMutants: readonly Mutant[] = [
+  {
+    id: "pre-votes-as-late-votes",
+    bug: "A candidate that has timed out wins its term with pre-votes.",
+    source: "ours",
+    caughtBy: [ELECTED_BY_MAJORITY],
+    guards: {
+      hasLateVoteQuorum: ({ context }) => context.election?.lateVotes !== undefined && hasVoteQuorum(context),
+    },
+    script: slowRivals,
+  },
+  {
+    id: "probe-answered-after-sync",
+    bug: "A follower answers a repeated probe only after its sync, so a new leader steps down.",
+    source: "ours: slow disks never elected a leader",
+    caughtBy: [PROGRESS],
+    actions: {
+      receiveEntries: ruleOn(["AppendEntries"], (context, event) => {
+        const leaderRound = event.message.entries.length > 0 ? event.message.round : context.leaderRound;
+        return receiveEntries({ ...context, leaderRound }, event);
+      }),
+    },
+    script: slowVotes,
+  },
+  {
+    id: "bytes-acknowledge-entries",
+    bug: "A leader takes the arrival of some bytes for an acknowledgement.",
+    source: "ours",
+    caughtBy: [TRUSTED_DISKS],
+    actions: {
+      countBytesAsContact: ruleOn(["bytes.arrived"], (context, event) => {
+        const { leadership, log } = updated(context, countBytesAsContact(context, event));
+        const matchIndex = new Map(leadership?.matchIndex).set(event.peer, log.lastIndex);
+        return { context: { leadership: leadership && { ...leadership, matchIndex } } };
+      }),
+    },
+    script: largeValue,
+  },
+  {
+    id: "transfer-is-a-stall",
+    bug: "A leader steps down over a stall while a large entry is crossing a slow link.",
+    source: "ours",
+    caughtBy: [STABLE_TERMS],
+    patches: (countCall) => [replace(ProgressMonitor.prototype, "onBytesArrived", () => countCall)],
+    script: largeValue,
+  },
+  {
+    id: "slow-sync-deposes-leader",
+    bug: "A leader does not count itself in the quorum check while it waits for a sync.",
+    source: "ours: one sync of 3 s deposed a leader if a follower was down",
+    caughtBy: [STABLE_TERMS],
+    guards: {
+      hasHeardQuorum: ({ context }) => context.durableIndex === context.log.lastIndex && hasHeardQuorum(context),
+    },
+    script: neededSlowDisk,
+  },
+];
