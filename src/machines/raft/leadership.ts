@@ -47,7 +47,7 @@ export function becomeLeader(context: RaftContext): RaftUpdate {
         respondedBefore: new Set(),
         transferTo: null,
         hasSentTimeoutNow: false,
-        quorumChecks: 0,
+        graceChecks: FIRST_REPLY_CHECKS_MAX - 1,
         catchUp: new Map(),
       },
     },
@@ -97,17 +97,17 @@ export const FIRST_REPLY_CHECKS_MAX = 6;
  * long the round trip is.
  */
 export const awaitsFirstReplies = ({ leadership }: RaftContext): boolean =>
-  leadership?.quorumRound === 0 && leadership.quorumChecks + 1 < FIRST_REPLY_CHECKS_MAX;
+  leadership !== null && leadership.graceChecks > 0;
 
 /** Starts a new quorum check interval, in which every peer must reply again. */
 export function forgetHeard(context: RaftContext): RaftUpdate {
   const { lastFullDiskTransfer: last, leadership } = context;
   assert(leadership !== null, "only a leader checks its quorum");
   const { responded: respondedBefore } = leadership;
-  const quorumChecks = leadership.quorumChecks + 1;
+  const graceChecks = hasHeardQuorum(context) ? 0 : leadership.graceChecks - 1;
   return {
     context: {
-      leadership: { ...leadership, responded: new Set(), respondedBefore, quorumChecks },
+      leadership: { ...leadership, responded: new Set(), respondedBefore, graceChecks },
       lastFullDiskTransfer: last && { ...last, checks: last.checks + 1 },
     },
   };

@@ -132,8 +132,8 @@ export interface Leadership {
   readonly transferTo: NodeId | null;
   /** Whether a TimeoutNow was sent in this term. It may arrive at any later time. */
   readonly hasSentTimeoutNow: boolean;
-  /** Number of quorum checks in this term. */
-  readonly quorumChecks: number;
+  /** The quorum checks that may still fail. It is 0 once one has succeeded. */
+  readonly graceChecks: number;
   /** Catch-up progress per learner, starting at its first quorum check. */
   readonly catchUp: ReadonlyMap<NodeId, CatchUp>;
 }

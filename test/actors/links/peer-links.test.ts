@@ -194,10 +194,10 @@ describe("link failures", () => {
     shared.network.swallowsDials = true;
     const one = new Node(shared, 1, [2]);
     await one.start();
-    shared.clock.advance(1_999);
+    shared.clock.advance(3_999);
     expect(one.link(2)?.state).toBe("connecting");
     shared.clock.advance(1);
-    expect(one.link(2)).toMatchObject({ state: "backoff", reason: "no connection within 2 s" });
+    expect(one.link(2)).toMatchObject({ state: "backoff", reason: "no connection within 4 s" });
   });
 
   test("both ends detect an unresponsive peer", async () => {

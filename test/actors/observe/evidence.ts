@@ -37,7 +37,7 @@ export function leading(matches: readonly [number, number], change: Partial<Raft
     respondedBefore: new Set<never>(),
     transferTo: nodeId(3),
     hasSentTimeoutNow: false,
-    quorumChecks: 0,
+    graceChecks: 0,
     catchUp: new Map(),
   };
   const context: RaftContext = { ...followerContext, leaderId: nodeId(1), leadership, ...change };

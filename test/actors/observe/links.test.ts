@@ -71,7 +71,7 @@ test("records the loss of an open link, but not its pings", async () => {
   network.swallowsDials = true;
   void peer.links.stop();
   clock.advance(5_000);
-  const none = "no connection to node 2: no connection within 2 s";
+  const none = "no connection to node 2: no connection within 4 s";
   expect(newTransitions().sort()).toEqual([
     expect.stringMatching(
       /^acceptance\/2 \| open \| stream.closed \| closed \| the connection from node 2 ended after/,

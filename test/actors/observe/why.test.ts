@@ -79,14 +79,14 @@ test("why explains that a node cut off from the leader gets no votes", () => {
   sim.cut(leader, one);
   sim.cut(one, leader);
   sim.run(8000);
-  const link = `node ${one.id} unreachable for 8 s: no connection within 2 s`;
+  const link = `node ${one.id} unreachable for 8 s: no connection within 4 s`;
   expect(pickFollower(leader, one)).toMatchObject({ ok: false, code: "link_down", says: link });
   expect(cluster.why(leader)).toMatchObject({ summary: link, writes: { code: "flowing" } });
   expect(cluster.why(other).ok).toBe(true);
   const [first, second] = cluster.why(one).summary.split("; node ").slice(1);
   const sides = [first, second].sort((a) => (a?.startsWith(`${leader.id}`) ? -1 : 1));
   expect(cluster.why(one).summary).toStartWith("no leader: 2 voters needed, 1 reachable; ");
-  expect(sides[0]).toBe(`${leader.id} unreachable for 8 s: no connection within 2 s`);
+  expect(sides[0]).toBe(`${leader.id} unreachable for 8 s: no connection within 4 s`);
   expect(sides[1]).toMatch(
     new RegExp(`^${other.id} silent for .*: its connection is open, so its process is stopped`),
   );
@@ -137,7 +137,7 @@ test("why reports a paused node, on its peers and afterwards on the node itself"
   expect(pickFollower(leader, one)).toMatchObject({
     code: "link_down",
     says: expect.stringMatching(
-      /^node \d unreachable for 10 s: no handshake within 2 s: its host is reachable, but its pr/,
+      /^node \d unreachable for 10 s: no handshake within 4 s: its host is reachable, but its pr/,
     ),
   });
   sim.resume(one);

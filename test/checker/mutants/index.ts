@@ -77,6 +77,7 @@ import { replayReadsThePresent } from "./replay-reads-the-present";
 import { replyToEarlierProcess } from "./reply-to-old-incarnation";
 import { revisionWithoutAChange } from "./revision-without-a-change";
 import { sessionMutants } from "./sessions";
+import { slowHardwareMutants } from "./slow-hardware";
 import { snapshotNeverSent } from "./snapshot-never-sent";
 import { stalePreVotesIgnored } from "./stale-pre-votes-ignored";
 import { staleReplies } from "./stale-replies";
@@ -174,6 +175,7 @@ export const mutants: readonly Mutant[] = [
   entriesByWallClock,
   ...leaseMutants,
   ...stallMutants,
+  ...slowHardwareMutants,
   ...nameMutants,
   ...recoveryMutants,
   ...watchMutants,

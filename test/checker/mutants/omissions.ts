@@ -47,6 +47,7 @@ import { compact, leaveBehind } from "./lagging";
 import { type Mutant, rule } from "./mutant";
 import { stalledFastestPeer } from "./read-rounds";
 import { onRequest, type Stage } from "./script";
+import { distantVoters, largeValue, slowRivals, slowVotes } from "./slow-hardware";
 import { undeliverableEntry } from "./stalls";
 
 /** The checks that detect the omission. */
@@ -163,6 +164,9 @@ export const omissions: Readonly<Record<string, Detection | string>> = {
   beginCampaign: detectedBy(ELECTED_BY_MAJORITY),
   recordOwnVote: stalled,
   recordVote: stalled,
+  keepVotes: { caughtBy: [PROGRESS], script: slowVotes },
+  recordLateVote: { caughtBy: [PROGRESS], script: slowVotes },
+  backOff: { caughtBy: [PROGRESS], script: slowRivals },
   campaignAtOnce: withoutFaults(TRANSFER_COMPLETES),
   endCampaign: detectedBy(KNOWN_LEADER),
 
@@ -254,6 +258,7 @@ export const omissions: Readonly<Record<string, Detection | string>> = {
   declineRead: "a read index is requested only from a leader",
 
   forgetHeard: steppedDown,
+  countBytesAsContact: { caughtBy: [STABLE_TERMS], script: largeValue },
 
   awaitHeartbeat: stalled,
   awaitQuorumCheck: steppedDown,
@@ -282,6 +287,8 @@ export const fixedAnswers: Readonly<Record<string, Detection & { readonly answer
   // The other followers would support a node that lost only its own link to the leader.
   isWithinLease: { answer: false, caughtBy: [STABLE_TERMS], script: flappingLink },
   hasHeardQuorum: { answer: true, ...steppedDown },
+  awaitsFirstReplies: { answer: false, caughtBy: [PROGRESS], script: distantVoters },
+  isFromLeader: { answer: false, caughtBy: [STABLE_TERMS], script: largeValue },
   // Chunks come again, long after their snapshot was installed.
   isStaleSnapshot: {
     answer: false,

@@ -6,8 +6,14 @@ import { receiveEntries } from "../../../src/machines/raft/follower";
 import { countBytesAsContact, hasCommittedInTerm } from "../../../src/machines/raft/leader";
 import { hasHeardQuorum } from "../../../src/machines/raft/leadership";
 import { inspect } from "../../support/inspect";
-import { ELECTED_BY_MAJORITY, PROGRESS, STABLE_TERMS, TRUSTED_DISKS } from "../check-names";
-import { type Conditions, DEFAULT_TIMING, exchangeMs, MEGABIT, recoveryDelayMs } from "../conditions";
+import { ELECTED_BY_MAJORITY, MATCH_INDEX, PROGRESS, STABLE_TERMS } from "../check-names";
+import {
+  type Conditions,
+  DEFAULT_TIMING,
+  exchangeMs,
+  MEGABIT,
+  recoveryDelayMs,
+} from "../conditions";
 import { type Mutant, replace, ruleOn } from "./mutant";
 import type { Script, Stage } from "./script";
 
@@ -19,7 +25,11 @@ const SPARE_MS = 1000;
 export type Hardware = Omit<Conditions, "fromMs">;
 
 /** Plays in a settled cluster whose hardware has just become slow. */
-export const onSlowHardware = (hardware: Hardware, nodes: number, play: Script["play"]): Script => ({
+export const onSlowHardware = (
+  hardware: Hardware,
+  nodes: number,
+  play: Script["play"],
+): Script => ({
   setup: {
     nodes,
     streams: true,
@@ -34,7 +44,10 @@ export const onSlowHardware = (hardware: Hardware, nodes: number, play: Script["
 });
 
 /** Kills the leader. Its successor must commit within `ms`. */
-export function failOver({ demand, kit, run }: Stage, ms = recoveryDelayMs(run.scenario.setup)): void {
+export function failOver(
+  { demand, kit, run }: Stage,
+  ms = recoveryDelayMs(run.scenario.setup),
+): void {
   kit.kill(kit.leader());
   const hasCommitted = () => {
     const context = inspect(kit.cluster.leader())?.context;
@@ -54,7 +67,9 @@ function writeOnce({ demand, kit, run }: Stage, bytes: number): void {
 export const slowVotes = onSlowHardware({ syncMs: 5000 }, 3, (stage) => failOver(stage, 4 * 5000));
 export const slowRivals = onSlowHardware({ syncMs: 1200 }, 5, failOver);
 export const distantVoters = onSlowHardware({ roundTripMs: 1000 }, 3, failOver);
-export const largeValue = onSlowHardware({ bytesPerMs: MEGABIT }, 3, (stage) => writeOnce(stage, 1_000_000));
+export const largeValue = onSlowHardware({ bytesPerMs: MEGABIT }, 3, (stage) =>
+  writeOnce(stage, 1_000_000),
+);
 
 const neededSlowDisk = onSlowHardware({ syncMs: 5000 }, 3, (stage) => {
   const { kit } = stage;
@@ -69,7 +84,8 @@ export const slowHardwareMutants: readonly Mutant[] = [
     source: "ours",
     caughtBy: [ELECTED_BY_MAJORITY],
     guards: {
-      hasLateVoteQuorum: ({ context }) => context.election?.lateVotes !== undefined && hasVoteQuorum(context),
+      hasLateVoteQuorum: ({ context }) =>
+        context.election?.lateVotes !== undefined && hasVoteQuorum(context),
     },
     script: slowRivals,
   },
@@ -80,7 +96,8 @@ export const slowHardwareMutants: readonly Mutant[] = [
     caughtBy: [PROGRESS],
     actions: {
       receiveEntries: ruleOn(["AppendEntries"], (context, event) => {
-        const leaderRound = event.message.entries.length > 0 ? event.message.round : context.leaderRound;
+        const leaderRound =
+          event.message.entries.length > 0 ? event.message.round : context.leaderRound;
         return receiveEntries({ ...context, leaderRound }, event);
       }),
     },
@@ -90,7 +107,7 @@ export const slowHardwareMutants: readonly Mutant[] = [
     id: "bytes-acknowledge-entries",
     bug: "A leader takes the arrival of some bytes for an acknowledgement.",
     source: "ours",
-    caughtBy: [TRUSTED_DISKS],
+    caughtBy: [MATCH_INDEX],
     actions: {
       countBytesAsContact: ruleOn(["bytes.arrived"], (context, event) => {
         const { leadership, log } = updated(context, countBytesAsContact(context, event));
@@ -114,7 +131,8 @@ export const slowHardwareMutants: readonly Mutant[] = [
     source: "ours: one sync of 3 s deposed a leader if a follower was down",
     caughtBy: [STABLE_TERMS],
     guards: {
-      hasHeardQuorum: ({ context }) => context.durableIndex === context.log.lastIndex && hasHeardQuorum(context),
+      hasHeardQuorum: ({ context }) =>
+        context.durableIndex === context.log.lastIndex && hasHeardQuorum(context),
     },
     script: neededSlowDisk,
   },

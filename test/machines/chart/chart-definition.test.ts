@@ -37,6 +37,7 @@ describe("a chart definition", () => {
         actions: ["promoteLearners", "forgetHeard", "awaitQuorumCheck"],
         to: null,
       },
+      expect.objectContaining({ guard: "awaitsFirstReplies", to: null }),
       { from: "leader", event: "quorumCheck.due", guard: "else", actions: [], to: "follower" },
     ]);
   });

@@ -64,7 +64,7 @@ describe("connecting", () => {
     expect(connection.after(t.connectTimeoutMs - 1)).toEqual([]);
     expect(connection.after(1)).toEqual([{ type: "dropStream" }]);
     expect(connection.state).toBe("backoff");
-    expect(connection.context.reason).toBe("no connection within 2 s");
+    expect(connection.context.reason).toBe("no connection within 4 s");
   });
 
   test("closes if the peer sends no hello within the handshake timeout", () => {
@@ -72,7 +72,7 @@ describe("connecting", () => {
     connection.send({ type: "stream.opened" });
     expect(connection.after(t.handshakeTimeoutMs - 1)).toEqual([]);
     expect(connection.after(1)).toEqual([{ type: "dropStream" }]);
-    expect(connection.context.reason).toBe("no handshake within 2 s");
+    expect(connection.context.reason).toBe("no handshake within 4 s");
   });
 });
 

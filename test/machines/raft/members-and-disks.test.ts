@@ -194,6 +194,9 @@ describe("the quorum check (Thesis §6.2)", () => {
     const node = holding(boundUpTo(2));
     commitBinding(node);
     elect(node);
+    // The first successful check ends a new leader's grace period.
+    answerFrom(node, 2);
+    node.elapse(timing.electionTimeoutMs);
     return node;
   };
   const answerFrom = (node: MachineDriver, peer: number) =>

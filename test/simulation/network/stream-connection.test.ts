@@ -12,6 +12,7 @@ import { ONE, TWO } from "./two-nodes";
 class TestWire extends Reachability implements Wire {
   faults: NetworkFaults = calmNetwork;
   readonly dark = new Set<NodeId>();
+  speedOf: Wire["speedOf"] = () => null;
   isPoweredOff(id: NodeId): boolean {
     return this.dark.has(id);
   }

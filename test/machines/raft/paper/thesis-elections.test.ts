@@ -227,9 +227,8 @@ describe('Thesis §6.2 a leader "steps down if an election timeout elapses" in s
   test("§6.2 needs replies from two distinct peers with five voters", () => {
     const node = new MachineDriver({ ...grown, voters: votersUpTo(5) });
     elect(node);
-    node.elapse(timing.heartbeatIntervalMs);
-    node.receive(2, accepted({ term: 4, match: 3, round: 1 }));
-    node.receive(5, accepted({ term: 4, match: 3, round: 1 }));
+    node.receive(2, accepted({ term: 4, match: 3 }));
+    node.receive(5, accepted({ term: 4, match: 3 }));
     expect(node.elapse(timing.electionTimeoutMs).state).toBe("leader.serving");
     node.receive(2, accepted({ term: 4, match: 3 }));
     node.receive(2, accepted({ term: 4, match: 4 }));
