@@ -104,7 +104,7 @@ export class ProgressMonitor implements Module {
     if (isWork) this.#transferredMs = clock.nowMs();
   }
 
-  /** Whether this node leads, and is sending the peer an entry that it needs for the next commit. */
+  /** Whether this node leads, and the peer is a voter that lacks the next entry to commit. */
   #awaits(peer: NodeId): boolean {
     const { context } = this.#options.host;
     const { commitIndex, leadership } = context;
@@ -188,7 +188,7 @@ export class ProgressMonitor implements Module {
     time.setPaused(this.#ownStallMs >= limits.timedStallMsMax);
   }
 
-  /** A leader keeps its role while it sends or applies a large entry, or a needed voter catches up. */
+  /** A leader stays while it sends or applies a large entry, or a needed voter catches up. */
   #checkLeader(): void {
     const { host, limits } = this.#options;
     const last = this.#lastWork;
