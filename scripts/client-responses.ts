@@ -168,7 +168,7 @@ export function generateResponses(): string {
   }
   const stdin = Buffer.from([HEADER, ...declarations.texts].join("\n"));
   const biome = join(root, "node_modules/.bin/biome");
-  const command = [biome, "format", `--stdin-file-path=${responsesPath}`];
+  const command = [process.execPath, biome, "format", `--stdin-file-path=${responsesPath}`];
   const { exitCode, stderr, stdout } = Bun.spawnSync(command, { cwd: root, stdin });
   if (exitCode !== 0) throw new Error(`biome cannot format the generated code:\n${stderr}`);
   return stdout.toString();

@@ -234,7 +234,9 @@ describe("the plans", () => {
     write("biome.json", JSON.stringify({ overrides }));
     write("a.test.ts", 'import { test } from "bun:test";\ntest.only("a", () => {});\n');
     const biome = join(projectRoot, "node_modules/.bin/biome");
-    const { exitCode, stderr } = await runProgram([biome, "lint", "a.test.ts"], { cwd: root });
+    const { exitCode, stderr } = await runProgram([process.execPath, biome, "lint", "a.test.ts"], {
+      cwd: root,
+    });
     expect([exitCode, stderr]).toEqual([1, expect.stringContaining("noFocusedTests")]);
   });
 

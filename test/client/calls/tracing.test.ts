@@ -5,6 +5,7 @@ import { tracingChannel } from "node:diagnostics_channel";
 import { inspect } from "node:util";
 import { createClient } from "../../../src/client";
 import { startBalsa } from "../../../src/simulation/testing";
+import { hasPrograms } from "../../support/requirements";
 import { FakeNetwork } from "../fake-network";
 
 const channel = tracingChannel("balsa:call");
@@ -108,11 +109,14 @@ test("renewals are not published", async () => {
   expect([seen, lease.signal.aborted]).toEqual([[], false]);
 });
 
-test("without a subscriber, tracing allocates nothing on Node", async () => {
-  const entrypoints = [`${import.meta.dir}/tracing-allocations.ts`];
-  const { outputs } = await Bun.build({ entrypoints, target: "node" });
-  // No compiler removes an allocation, and no garbage collection hides one.
-  const flags = ["--max-opt=0", "--min-semi-space-size=64", "--input-type=module"];
-  const child = Bun.spawn(["node", ...flags], { stdin: await outputs[0].arrayBuffer() });
-  expect(await new Response(child.stdout).json()).toEqual({ bytesPerCall: 0, isTraced: true });
-});
+test.skipIf(!hasPrograms({ node: "nodejs" }))(
+  "without a subscriber, tracing allocates nothing on Node",
+  async () => {
+    const entrypoints = [`${import.meta.dir}/tracing-allocations.ts`];
+    const { outputs } = await Bun.build({ entrypoints, target: "node" });
+    // No compiler removes an allocation, and no garbage collection hides one.
+    const flags = ["--max-opt=0", "--min-semi-space-size=64", "--input-type=module"];
+    const child = Bun.spawn(["node", ...flags], { stdin: await outputs[0].arrayBuffer() });
+    expect(await new Response(child.stdout).json()).toEqual({ bytesPerCall: 0, isTraced: true });
+  },
+);

@@ -7,6 +7,7 @@ import type { Credentials } from "../../../../src/base/certificates";
 import { type ClientOptions, createClient } from "../../../../src/client";
 import { projectRoot } from "../../../architecture/source";
 import { credentialsOf, ours, PAST, theirs } from "../../../support/certificates";
+import { hasPrograms } from "../../../support/requirements";
 import { serve } from "../test-server";
 
 const HOST = "127.0.0.1";
@@ -125,11 +126,13 @@ describe("on Node", () => {
     await Bun.write(join(folder, "client.mjs"), (await outputs[0]?.text()) ?? "");
   });
 
-  test("the client uses the same certificates", async () => {
-    const { url } = serve(HOST, securityOf({ cert, key, ca }, false));
-    const options = { endpoints: [url], ...credentialsOf({ name: "app" }) };
-    await Bun.write(join(folder, "options.json"), JSON.stringify(options));
-    const script = `
+  test.skipIf(!hasPrograms({ node: "nodejs" }))(
+    "the client uses the same certificates",
+    async () => {
+      const { url } = serve(HOST, securityOf({ cert, key, ca }, false));
+      const options = { endpoints: [url], ...credentialsOf({ name: "app" }) };
+      await Bun.write(join(folder, "options.json"), JSON.stringify(options));
+      const script = `
       import { createClient } from "./client.mjs";
       import { readFileSync } from "node:fs";
       const { cert, key, ...options } = JSON.parse(readFileSync("options.json", "utf8"));
@@ -141,12 +144,13 @@ describe("on Node", () => {
       await createClient(options).get("bytes").catch((error) => console.log(error.message));
       process.exit();
     `;
-    const child = Bun.spawn(["node", "--input-type=module", "-e", script], {
-      ...{ cwd: folder, stdout: "pipe", stderr: "pipe" },
-    });
-    expect(await new Response(child.stderr).text()).toBe("");
-    const stdoutText = await new Response(child.stdout).text();
-    expect(stdoutText).toStartWith("7 opened\n");
-    expect(stdoutText).toContain("it presented no certificate");
-  });
+      const child = Bun.spawn(["node", "--input-type=module", "-e", script], {
+        ...{ cwd: folder, stdout: "pipe", stderr: "pipe" },
+      });
+      expect(await new Response(child.stderr).text()).toBe("");
+      const stdoutText = await new Response(child.stdout).text();
+      expect(stdoutText).toStartWith("7 opened\n");
+      expect(stdoutText).toContain("it presented no certificate");
+    },
+  );
 });
