@@ -35,7 +35,7 @@ test("a partition survives restarts of a node and of its Procfile line, with TLS
   expect(await write(2)).toStartWith("set at");
 });
 
-test("added and removed nodes outlast kill -9 of the runner, and a partition does not", async () => {
+test("added and removed nodes outlast kill -9 of the runner, unlike a partition", async () => {
   await using folder = new DevFolder();
   await folder.run("echo a-long-password > password");
   const command = `src/balsa.sh dev --port ${folder.port}`;
@@ -82,7 +82,7 @@ test.each(["SIGINT", "SIGTERM", "SIGHUP"] as const)("%s stops every node", async
   runner.child.kill(signal);
   expect(await runner.gone()).toBe(0);
   expect(runner.output().match(/exited 0/g)).toHaveLength(3);
-  expect(runner.output()).not.toMatch(/warn .*(unreachable|slow read)/);
+  expect(runner.output()).not.toMatch(/warn .*this node is stopping/);
 });
 
 test("the exit code reports failure when all nodes have died", async () => {

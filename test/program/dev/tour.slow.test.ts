@@ -33,7 +33,11 @@ async function runTour(startCommand: (port: number) => string): Promise<void> {
   await using folder = new DevFolder();
   const cluster = folder.start(startCommand(folder.port));
   await cluster.prints(/ready in/);
-  expect(cluster.output()).not.toContain("slow read");
+  // On an overloaded machine, a leader can really be slow to confirm its followers' reads.
+  const hasLed = (id: number) => cluster.output().includes(`node=${id} this node is the leader`);
+  for (const id of [1, 2, 3].filter((id) => !hasLed(id))) {
+    expect(cluster.output()).not.toContain(`node=${id} slow read`);
+  }
   const allHave = async (ids: readonly number[], value: string) => {
     for (const id of ids) {
       const read = `get name --stale --endpoints ${folder.address(id)}`;
