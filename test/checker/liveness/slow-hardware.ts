@@ -14,8 +14,8 @@ type Core = readonly SimulatedNode[];
 const REQUEST_EXCHANGES_MAX = 5;
 const REQUEST_MS = 2000;
 const RETRY_MS = 500;
-/** At 1 Mbit/s, it occupies a link for more than three election timeouts. */
-const LARGE_BYTES = 200_000;
+/** At 1 Mbit/s, it occupies a link for more than two election timeouts. */
+const LARGE_BYTES = 150_000;
 /** A leader that a delayed message deposes gets successors. */
 const LEADERS_MAX = 3;
 
@@ -49,10 +49,6 @@ export function demandService(run: Run, nodes: Core, bytes: number, progressMs: 
   const { cluster, scenario } = run;
   const requestMs = REQUEST_MS + REQUEST_EXCHANGES_MAX * exchangeMs(scenario.setup, bytes);
   const context = trusted(requestMs);
-  const target = { key: textToKey("slow"), condition: null, idempotencyKey: null };
-  const value = { kind: "text", text: "x".repeat(bytes) } as const;
-  // A full quota still admits a delete.
-  const command = toCommand(bytes ? { op: "set", ...target, value } : { op: "delete", ...target });
   const waiting = new Map<SimulatedNode, string>();
   const send = (node: SimulatedNode, kind: "write" | "read"): void => {
     const settle = (end: unknown) => {
@@ -65,7 +61,8 @@ export function demandService(run: Run, nodes: Core, bytes: number, progressMs: 
       else waiting.delete(node);
     };
     node.ask(settle, (actor, answer) => {
-      if (kind === "write") inspect(actor).proposals.propose(command, context, answer);
+      if (kind === "write")
+        inspect(actor).proposals.propose(writeOf(run, node, bytes), context, answer);
       else actor.handle.execute({ kind: "catchUp" }, context, answer);
     });
   };
@@ -76,6 +73,14 @@ export function demandService(run: Run, nodes: Core, bytes: number, progressMs: 
   const boundMs = progressMs + recoveryDelayMs(scenario.setup) + catchUpMs(run) + requestMs;
   if (cluster.runUntil(() => waiting.size === 0, boundMs)) return;
   cluster.violate(PROGRESS, `after ${boundMs} ms: ${[...waiting.values()].join("; ")}`);
+}
+
+/** A set of a unique value, or a delete if `bytes` is 0, which even a full quota admits. */
+function writeOf({ cluster }: Run, { host }: SimulatedNode, bytes: number) {
+  const target = { key: textToKey("slow"), condition: null, idempotencyKey: null };
+  if (bytes === 0) return toCommand({ op: "delete", ...target });
+  const text = `slow-${host}-${cluster.clock.nowMs}`.padEnd(bytes, ".");
+  return toCommand({ op: "set", ...target, value: { kind: "text", text } });
 }
 
 /** The time to send the largest snapshot, at one window of chunks per round trip. */

@@ -64,6 +64,19 @@ describe("a simulated stream", () => {
     expect(new Set(sizes).size).toBeGreaterThan(5);
   });
 
+  test("pipelines data over a slow link, and closes after the last byte", () => {
+    const { dialler, run, wire } = connected();
+    wire.speedOf = () => ({ latencyMs: 500, bytesPerMs: 10 });
+    dialler.write(numbers(1000));
+    dialler.write(numbers(1000, 1000));
+    dialler.end();
+    expect(run(599).bytes).toEqual([]);
+    expect(run(100)).toMatchObject({ bytes: [...numbers(1000)], events: [] });
+    const { bytes, events } = run(20);
+    expect(bytes).toEqual([...numbers(1000, 1000)]);
+    expect(events).toContain("2 closed: closed by the peer");
+  });
+
   test("copies written bytes, so that the writer can reuse its buffer", () => {
     const { dialler, run } = connected();
     const buffer = numbers(10);

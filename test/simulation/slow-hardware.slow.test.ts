@@ -1,0 +1,116 @@
+/** Clusters with default flags on the slowest hardware that the manual promises to support. */
+import { describe, expect, test } from "bun:test";
+import { createHash } from "node:crypto";
+import { defaultWindow } from "../../src/machines/raft/progress";
+import { ENROLLMENT, LEARNERS_PROMOTED, PROGRESS } from "../checker/check-names";
+import { applyConditions, DEFAULT_TIMING, MEGABIT, recoveryDelayMs } from "../checker/conditions";
+import { areVoters } from "../checker/liveness/named-nodes";
+import { demandService } from "../checker/liveness/slow-hardware";
+import { compact } from "../checker/mutants/lagging";
+import { onRequest, playScript, type Script } from "../checker/mutants/script";
+import { failOver, type Hardware, onSlowHardware } from "../checker/mutants/slow-hardware";
+import type { Setup } from "../checker/scenario";
+import { inspect } from "../support/inspect";
+
+const HARDWARE: Readonly<Record<string, Hardware>> = {
+  "syncs of 5 s": { syncMs: 5000 },
+  "round trips of 1 s": { roundTripMs: 1000 },
+  "links of 1 Mbit/s": { bytesPerMs: MEGABIT },
+};
+const SOON_MS = 10_000;
+/** It compresses to three chunks of a snapshot. */
+const NOISE = createHash("shake256", { outputLength: 600_000 }).digest("base64");
+const snapshots = { ...onRequest, chunksMax: defaultWindow.snapshotChunksMax };
+
+function play(hardware: Hardware, setup: Partial<Setup>, steps: Script["play"]): void {
+  const script = onSlowHardware(hardware, 3, steps);
+  playScript({ ...script, setup: { ...script.setup, ...setup } }, "slow", {});
+}
+
+describe.each(Object.entries(HARDWARE))("with %s", (_, hardware) => {
+  test.each([3, 5])("%i nodes elect, catch up by snapshot, commit and read", (nodes) => {
+    play(hardware, { nodes, snapshots }, (stage) => {
+      const { kit, run } = stage;
+      applyConditions(kit.cluster, null);
+      const leader = kit.leader();
+      const [laggard] = kit.others(leader);
+      kit.kill(laggard);
+      kit.set("large", NOISE).wait();
+      kit.run(1000);
+      compact(kit, leader);
+      // A sudden rise of the latency is a silence, which would cause an election.
+      for (let roundTripMs = 250; roundTripMs < (hardware.roundTripMs ?? 0); roundTripMs += 250) {
+        applyConditions(kit.cluster, { fromMs: 0, roundTripMs });
+        kit.run(1000);
+      }
+      applyConditions(kit.cluster, run.scenario.setup.conditions);
+      const { currentTerm, snapshot } = inspect(leader).context;
+      kit.boot(laggard);
+      demandService(run, kit.nodes, 1, SOON_MS);
+      expect(inspect(laggard).context).toMatchObject({ currentTerm, snapshot });
+      failOver(stage);
+      demandService(run, kit.others(leader), 1, SOON_MS);
+
+      // The backoff does not outlast the slow period.
+      applyConditions(kit.cluster, null);
+      kit.run(hardware.roundTripMs ?? 0);
+      kit.boot(leader);
+      kit.until(() => kit.isAgreed, SOON_MS);
+      const frozen = kit.leader();
+      kit.pause(frozen);
+      const isReplaced = () => kit.cluster.leader() !== frozen;
+      stage.demand(PROGRESS, isReplaced, 2 * DEFAULT_TIMING.electionTimeoutMs);
+    });
+  });
+
+  test("a learner is promoted under steady writes", () => {
+    play(hardware, {}, ({ demand, kit, run }) => {
+      demandService(run, kit.nodes, 1, SOON_MS);
+      const on = kit.leader();
+      kit.addMember(kit.join(), { timeoutMs: 30_000 }).wait();
+      for (let writes = 0; writes < 200 && !areVoters(run, kit.nodes); writes++) {
+        kit.set("key", `${writes}`, { on, timeoutMs: 30_000 });
+        kit.run(300);
+      }
+      demand(LEARNERS_PROMOTED, () => areVoters(run, kit.nodes), 0);
+    });
+  });
+
+  test("a named node replaces its lost disk", () => {
+    play(hardware, { naming: { hosts: 3 } }, ({ demand, kit, run }) => {
+      const [wiped] = kit.others(kit.leader());
+      kit.cluster.act(() => wiped.wipe());
+      kit.boot(wiped);
+      const boundMs = SOON_MS + recoveryDelayMs(run.scenario.setup);
+      demand(ENROLLMENT, () => areVoters(run, kit.nodes), boundMs);
+    });
+  });
+});
+
+test("both followers forward 1 MB at 1 Mbit/s without an election", () => {
+  play({ bytesPerMs: MEGABIT }, {}, ({ kit }) => {
+    const leader = kit.leader();
+    const { currentTerm } = inspect(leader).context;
+    const writes = kit
+      .others(leader)
+      .map((on) => kit.set("key", `${on.id}`.repeat(1e6), { on, timeoutMs: 30_000 }));
+    for (const write of writes) write.wait();
+    expect(inspect(leader).context.currentTerm).toBe(currentTerm);
+  });
+});
+
+test("the stall limit grows until a sync that exceeds it can commit", () => {
+  play({ syncMs: 8000 }, {}, failOver);
+});
+
+test("a renewal may take as long as its caller allows", () => {
+  play({ syncMs: 5000 }, {}, ({ kit }) => {
+    const results: unknown[] = [];
+    const { renewals } = inspect(kit.leader());
+    kit.set("key", "occupies the disks");
+    kit.run(100);
+    renewals.renew([1n], { timeoutMs: 15_000 }, (result) => results.push(result));
+    kit.until(() => results.length > 0, 16_000);
+    expect(results).toEqual([[0]]);
+  });
+});
