@@ -1,13 +1,17 @@
 /** Parses endpoints and rotates through them. */
+import { expandBarePort } from "../../base/bare-port";
 
 /** The nodes that `balsa cluster` starts by default. */
 export const LOCAL_ENDPOINTS = "127.0.0.1:8081,127.0.0.1:8082,127.0.0.1:8083";
 
 export type Scheme = "http" | "https";
 
-/** Normalizes `host:port` or an `http(s)` URL to an origin. Returns null for anything else. */
+/**
+ * Normalizes `host:port`, an `http(s)` URL or a bare port, which means 127.0.0.1, to an origin.
+ * Returns null for anything else.
+ */
 export function parseEndpoint(input: string, scheme: Scheme = "http"): string | null {
-  const trimmed = input.trim();
+  const trimmed = expandBarePort(input.trim());
   const text = /^https?:\/\//i.test(trimmed) ? trimmed : `${scheme}://${trimmed}`;
   if (!URL.canParse(text)) return null;
   const url = new URL(text);

@@ -1,4 +1,5 @@
 /** Parses the flags for scheduled backups, S3 URLs and the S3 variables. */
+import { expandBarePortUrl } from "../../base/bare-port";
 import { describeBadDuration, parseDurationMs } from "../../base/durations";
 import type { S3Location } from "../../platform/backup-bucket";
 import type { S3Access } from "../../platform/s3-client";
@@ -61,7 +62,9 @@ export function readS3Access(environment: Environment): S3Access {
     throw badFlag("an s3:// URL needs the variables S3_ACCESS_KEY_ID and S3_SECRET_ACCESS_KEY");
   }
   // Ignoring the AWS tools' name for the endpoint would send the data to Amazon instead.
-  const endpoint = read("ENDPOINT") || read("ENDPOINT_URL_S3") || read("ENDPOINT_URL");
+  const endpoint = expandBarePortUrl(
+    read("ENDPOINT") || read("ENDPOINT_URL_S3") || read("ENDPOINT_URL") || "",
+  );
   if (endpoint && !/^https?:$/.test(URL.parse(endpoint)?.protocol ?? "")) {
     throw badFlag("S3_ENDPOINT is not a URL such as https://s3.example.com");
   }

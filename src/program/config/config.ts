@@ -4,6 +4,7 @@ import { LOG_FORMATS, type LogFormat } from "../../actors/observe/log-lines";
 import type { Setting } from "../../actors/observe/node-monitor";
 import type { AllowedOrigins } from "../../api/rest/http/origins";
 import { formatAddress, type HostAndPort, parseHostAndPort } from "../../base/addresses";
+import { expandBarePortUrl } from "../../base/bare-port";
 import type { Naming } from "../../model/enrollment";
 import type { Address, Member, NodeId } from "../../model/types";
 import { BACKUP_FLAGS, type BackupConfig, readBackups } from "./backup-config";
@@ -251,7 +252,7 @@ function readAllowed(given: FlagValues): AllowedOrigins {
   });
   const origins = readList("allow-origin").map((text) => {
     if (text === "*") return text;
-    const url = URL.parse(text);
+    const url = URL.parse(expandBarePortUrl(text));
     const isBare = url?.pathname === "/" && !/[?#@]/.test(text);
     if (isBare && /^https?:$/.test(url.protocol)) return url.origin;
     throw badFlag(`--allow-origin ${text} is not an origin such as https://app.example.com, nor *`);

@@ -1,6 +1,7 @@
 /** Parses flags and their environment variables, and defines the flags of `recover`. */
 import { type ParseArgsConfig, parseArgs } from "node:util";
 import { type HostAndPort, parseHostAndPort, readReachableAddress } from "../../base/addresses";
+import { expandBarePort } from "../../base/bare-port";
 import type { CertificatePaths } from "../../base/certificates";
 import { StartupError } from "../../model/errors";
 import { type Address, type NodeId, nodeId } from "../../model/types";
@@ -107,9 +108,9 @@ export function parseId(text: string): NodeId | null {
   return Number.isSafeInteger(number) ? nodeId(number) : null;
 }
 
-/** Parses `host:port`. Throws `bad_flag`. */
+/** Parses `host:port` or a bare port. Throws `bad_flag`. */
 export function readAddress(name: string, text: string): HostAndPort {
-  const address = parseHostAndPort(text);
+  const address = parseHostAndPort(expandBarePort(text));
   if (address === null || address.port === null) {
     throw badFlag(`${name} ${text} is not host:port, such as 127.0.0.1:8080 or [::1]:8080`);
   }
@@ -118,7 +119,7 @@ export function readAddress(name: string, text: string): HostAndPort {
 
 /** Parses and normalizes an address that other nodes connect to. Throws `bad_flag`. */
 export function readReachable(name: string, text: string): Address {
-  const read = readReachableAddress(text);
+  const read = readReachableAddress(expandBarePort(text));
   if (typeof read === "string") throw badFlag(`${name} ${text} ${read}`);
   return read.address;
 }

@@ -247,7 +247,7 @@ describe("an invalid flag is rejected with a hint", () => {
     [["--help=yes"], "--help takes no value"],
     [[...id, "--port", "1"], "there is no flag --port"],
     [[...id, "--constructor", "1"], "there is no flag --constructor"],
-    [[...id, "--join", "8081"], "--join 8081 is not host:port"],
+    [[...id, "--join", "80811"], "--join 80811 is not host:port"],
     [[...id, "--join", "h:1,"], "--join  is not host:port"],
     [[...id, "--join", "h:0"], "--join h:0 needs a port from 1 to 65535"],
     [
@@ -288,7 +288,7 @@ describe("an invalid flag is rejected with a hint", () => {
       [...id, "--cluster", "1=0.0.0.0:1"],
       "--cluster 0.0.0.0:1 is a wildcard address: other nodes cannot connect to 0.0.0.0",
     ],
-    [[...id, "--api", "8080"], "--api 8080 is not host:port"],
+    [[...id, "--api", "80800"], "--api 80800 is not host:port"],
     [[...id, "--api", "h:65536"], "--api h:65536 is not host:port"],
     [[...id, "--api", "::1:80"], "--api ::1:80 is not host:port"],
     [[...id, "--api", "1.2.3.400:80"], "--api 1.2.3.400:80 is not host:port"],

@@ -1,5 +1,6 @@
 /** Changes of membership and leadership. */
 import { readReachableAddress } from "../../../base/addresses";
+import { expandBarePort } from "../../../base/bare-port";
 import type { MemberStatus, Members } from "../../../model/cluster-status";
 import { invalidRequest, membershipConflict, notFound } from "../../../model/errors";
 import type { Address, LogIndex, NodeId } from "../../../model/types";
@@ -89,7 +90,7 @@ function countdown({ environment: { clock } }: Caller, timeoutMs: number): () =>
 }
 
 function readPeerAddress(text: string): Address {
-  const read = readReachableAddress(text);
+  const read = readReachableAddress(expandBarePort(text));
   if (typeof read !== "string") return read.address;
   throw invalidRequest(`peer_address ${JSON.stringify(text)} ${read}`);
 }
