@@ -26,6 +26,34 @@ describe("backup", () => {
   const html = { "content-type": "text/html" };
   const partialOnes = () => readdirSync(folder).filter((name) => name.includes("partial"));
 
+  test.each([
+    ["list", "balsa backup list <"],
+    ["ls", "balsa backup list <"],
+    ["check", "balsa backup verify <"],
+    ["restore", "balsa restore <backup>"],
+    ["help", "balsa backup --help"],
+  ])("warns that %s is taken as a file, and names the right command", async (verb, command) => {
+    const cli = new TestCli();
+    replacePieces(cli.node, pieces);
+    const before = process.cwd();
+    process.chdir(mkdtempSync(join(folder, "verb-")));
+    try {
+      const { code, err } = await cli.run(["backup", verb]);
+      expect([code, existsSync(verb)]).toEqual([0, true]);
+      expect(err).toStartWith(`warning: "${verb}" is taken as the file to write`);
+      expect(err).toContain(command);
+      expect((await cli.run(["backup", `${verb}.backup`])).err).toBe("");
+    } finally {
+      process.chdir(before);
+    }
+  });
+
+  test("rejects restore with a file, and names the right command", async () => {
+    const { code, err } = await new TestCli().run(["backup", "restore", "a.backup"]);
+    expect(code).toBe(2);
+    expect(err).toContain("balsa restore <backup>");
+  });
+
   test("writes a complete file, and overwrites one only with --force", async () => {
     const cli = new TestCli();
     replacePieces(cli.node, pieces);

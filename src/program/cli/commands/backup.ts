@@ -50,6 +50,25 @@ interface Wanted {
   readonly consistency: "stale" | undefined;
 }
 
+const LOCATION = "<directory or s3:// URL>";
+
+/** File names that were probably meant as commands, each with the right command. */
+const VERB_HINTS: readonly (readonly [verbs: RegExp, hint: string])[] = [
+  [/^(list|ls|show)$/i, `to list backups, run balsa backup list ${LOCATION}`],
+  [
+    /^(verify|check|validate|test|status|info|inspect)$/i,
+    `to verify backups, run balsa backup verify ${LOCATION}`,
+  ],
+  [/^(restore|recover|load|import)$/i, "to restore a backup, run balsa restore <backup>"],
+  [
+    /^(create|save|take|make|new|now|run|start|export|dump)$/i,
+    "to write a backup, run balsa backup <file>",
+  ],
+  [/^(delete|del|remove|rm|prune)$/i, "to delete a backup, remove its file"],
+  [/^schedule$/i, `to schedule backups, run balsa serve --backup-to ${LOCATION}`],
+  [/^help$/i, "for help, run balsa backup --help"],
+];
+
 /** `list` and `verify` are not subcommands, because alone they name a file to write. */
 export function addBackup(
   program: CommandUnknownOpts,
@@ -68,15 +87,15 @@ export function addBackup(
     .action((file, path, { force, revision, stale }) =>
       run(async (context) => {
         const isAction = file === "list" || file === "verify";
+        const hint = VERB_HINTS.find(([verbs]) => verbs.test(file))?.[1];
         if (path !== undefined) {
-          if (!isAction) throw new UsageError("specify only one file");
+          if (!isAction) throw new UsageError(`specify only one file${hint ? `; ${hint}` : ""}`);
           if (force || revision) throw new UsageError(`${file} takes no --force and no --revision`);
           if (stale) throw new UsageError(`${file} takes no --stale`);
           if (file === "list") return list(context, path, stored.listBackups);
           return verify(context, path, stored.verifyBackup);
         }
-        if (isAction) {
-          const hint = `to ${file} backups, run balsa backup ${file} <directory or s3:// URL>`;
+        if (hint !== undefined) {
           context.terminal.printError(`warning: "${file}" is taken as the file to write; ${hint}`);
         }
         const wanted = { revision, consistency: stale && ("stale" as const) };
