@@ -111,6 +111,15 @@ async function buildTypes(): Promise<void> {
   });
 }
 
+/** `balsa/api` has only types. Its scripts are empty, for compilers that keep the import. */
+async function buildApiTypes(): Promise<void> {
+  const text = await (await import("./api-types")).apiTypes();
+  for (const { script, types } of FORMATS) {
+    await Bun.write(join(root, "dist/api", types), text);
+    await Bun.write(join(root, "dist/api", script), "");
+  }
+}
+
 /**
  * The simulator exposes the inside of a node, where names repeat, so its types stay in separate
  * files. Returns the declaration that exports them.
@@ -133,7 +142,7 @@ async function build(hasTypeTools: boolean): Promise<void> {
     mkdirSync(join(root, "dist", entry), { recursive: true });
   }
   if (!hasTypeTools) console.warn("without the development dependencies dist gets no types");
-  await Promise.all([buildScripts(), buildPages(), hasTypeTools && buildTypes()]);
+  await Promise.all([buildScripts(), buildPages(), buildApiTypes(), hasTypeTools && buildTypes()]);
   writeClientPackage(root);
 }
 

@@ -4,8 +4,11 @@ import { join } from "node:path";
 import packageJson from "../package.json";
 
 const NAME = "@balsa/client";
+// Eden is a peer only of `balsa/api`, which this package does not have.
+const { "@elysiajs/eden": _range, ...peerDependencies } = packageJson.peerDependencies;
+const { "@elysiajs/eden": _meta, ...peerDependenciesMeta } = packageJson.peerDependenciesMeta;
 /** Each driver is an entry point with the name of its library, which is an optional peer. */
-const DRIVERS = Object.keys(packageJson.peerDependencies);
+export const DRIVERS = Object.keys(peerDependencies);
 
 const conditions = (file: string): object => ({
   import: { types: `./${file}.d.ts`, default: `./${file}.js` },
@@ -13,8 +16,7 @@ const conditions = (file: string): object => ({
 });
 
 function createManifest(): object {
-  const { engines, keywords, license, peerDependencies, peerDependenciesMeta, version } =
-    packageJson;
+  const { engines, keywords, license, version } = packageJson;
   return {
     name: NAME,
     version,

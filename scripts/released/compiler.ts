@@ -22,10 +22,13 @@ const PRELUDE = ["declare function a<Type>(): Type;", "type Sample = { name: str
 export function readEntries(root: string): Entries {
   const { exports, name } = JSON.parse(readFileSync(join(root, "package.json"), "utf8"));
   return Object.fromEntries(
-    Object.entries<string | { bun: string }>(exports).map(([path, target]) => [
-      join(name, path),
-      join(root, typeof target === "string" ? target : target.bun),
-    ]),
+    Object.entries<string | { bun: string }>(exports)
+      // It is generated from the OpenAPI document, whose facts are recorded instead.
+      .filter(([path]) => path !== "./api")
+      .map(([path, target]) => [
+        join(name, path),
+        join(root, typeof target === "string" ? target : target.bun),
+      ]),
   );
 }
 

@@ -7,6 +7,7 @@ import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSyn
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import packageJson from "../../../package.json";
+import { DRIVERS } from "../../../scripts/client-package";
 import { VERSION } from "../../../src/program/process/version";
 import { projectRoot } from "../../architecture/source";
 import { EVENT_MS_MAX } from "../../support/timeouts";
@@ -193,7 +194,7 @@ describe("an application with both packages", () => {
   beforeAll(async () => {
     app = createApplication("both");
     const peers = Object.entries(packageJson.devDependencies)
-      .filter(([name]) => name in packageJson.peerDependencies)
+      .filter(([name]) => DRIVERS.includes(name))
       .map((entry) => entry.join("@"));
     await run(app, ...npm, "--ignore-scripts", client, full, ...peers);
   });
@@ -214,20 +215,17 @@ describe("an application with both packages", () => {
     expect(await run(app, "node", "kit.mjs")).toBe("true\n[ 1 ]\n");
   });
 
-  test.each(Object.keys(packageJson.peerDependencies))(
-    "both export the %s driver",
-    async (name) => {
-      const script = `
+  test.each(DRIVERS)("both export the %s driver", async (name) => {
+    const script = `
       const names = (exported) => Object.keys(exported).sort().join();
       for (const path of ["balsa/${name}", "@balsa/client/${name}"]) {
         console.log(names(require(path)));
         import(path).then((exported) => console.log(names(exported)));
       }`;
-      const lines = (await run(app, "node", "-e", script)).trim().split("\n");
-      expect(lines).toEqual(Array(4).fill(lines[0]));
-      expect(lines[0]).toContain("default");
-    },
-  );
+    const lines = (await run(app, "node", "-e", script)).trim().split("\n");
+    expect(lines).toEqual(Array(4).fill(lines[0]));
+    expect(lines[0]).toContain("default");
+  });
 
   test("runs balsa/simulation on Node", async () => {
     const program = `
