@@ -8,6 +8,7 @@ import { eventually } from "../harness/deadline";
 import { NamedNodes } from "../harness/named-nodes";
 import { waitForElement } from "./page-actions";
 
+const LAPTOP = { width: 1366, height: 800 } as const;
 const PHONE = { width: 390, height: 844 } as const;
 /** If set, a screenshot of every chart is saved to this directory. */
 const shotsDirectory = process.env.BALSA_CHART_SCREENSHOTS;
@@ -77,6 +78,17 @@ async function expectEveryChartReadable(page: Page, shotName: string): Promise<v
   const width: number = await page.evaluate("document.documentElement.scrollWidth");
   expect(width).toBe(page.viewportSize()?.width ?? 0);
   expect(await accessibilityViolations(page)).toEqual([]);
+}
+
+async function expectRolesTogether(page: Page, shotName: string): Promise<void> {
+  if (shotsDirectory !== undefined) {
+    await page.screenshot({ path: join(shotsDirectory, `roles-${shotName}.png`) });
+  }
+  for (const role of ["follower", "candidate", "leader"]) {
+    await waitUntilInView(page, `.state[data-state="${role}"]`);
+  }
+  expect(await smallestLabel(page)).toBeGreaterThanOrEqual(12);
+  expect(await misplacedLabels(page)).toEqual([]);
 }
 
 async function expectButtonsAndKeysZoom(page: Page): Promise<void> {
@@ -157,8 +169,11 @@ test.skipIf(!hasBrowser)(
         expect(phone.consoleErrors).toEqual([]);
         await phone.page.close();
 
-        const { consoleErrors, page } = await openPage(browser, url);
+        const { consoleErrors, page } = await openPage(browser, url, LAPTOP);
         await waitForElement(page, leading);
+        await expectRolesTogether(page, "leader");
+        await page.getByLabel("Details").check();
+        await waitForElement(page, '.arrow:has-text("leader.serving → leader.transferring")');
         await expectEveryChartReadable(page, "desktop");
         await expectButtonsAndKeysZoom(page);
         await expectMousePansAndZooms(page);
@@ -167,6 +182,9 @@ test.skipIf(!hasBrowser)(
         await page.locator(".panel-chart .choice input:not(:checked) + span").first().click();
         await waitForElement(page, '.state[data-lit="true"][data-state="follower"]');
         await waitUntilInView(page);
+        await page.locator(".zoom-frame").press("0");
+        await page.getByLabel("Details").uncheck();
+        await expectRolesTogether(page, "follower");
         expect(consoleErrors).toEqual([]);
       }),
     ),

@@ -2,11 +2,12 @@
 
 import { computed, effect, type Signal, signal, untracked } from "@preact/signals";
 import ELK from "elkjs/lib/elk-api";
-import type { ChartAnswer, KeyValue } from "../../../client/index";
-import { type Arrow, buildArrows, type ChartShapes, chartShapes, layoutInput } from "../view/chart";
+import type { KeyValue } from "../../../client/index";
+import { type DrawnChart, layOutChart } from "../view/chart-overview";
 import { aggregateLoad, type LoadColumns, withLoad } from "../view/load";
 import { fillFromHistory, mergeIntervals } from "../view/load-history";
 import { findLeader } from "../view/node-view";
+import { findSides } from "../view/partition";
 import { parseRoute, type Route } from "../view/route";
 import type { TtlEdit } from "../view/ttl";
 import type { EditableValue } from "../view/values";
@@ -47,6 +48,13 @@ export class PageModel {
   );
 
   readonly leader = computed(() => findLeader(this.cluster.nodes.value));
+  /** The sides of a network partition, from what each node reports about its own links. */
+  readonly sides = computed(() =>
+    findSides(this.cluster.nodes.value, (from, to) => {
+      const peer = this.reportedPeer(from, to) ?? this.reportedPeer(to, from);
+      return peer !== undefined && (peer.link !== "open" || peer.healthy === false);
+    }),
+  );
   /** The node that is shown in detail. */
   readonly shownNode = computed(() => {
     const nodes = this.cluster.nodes.value;
@@ -74,6 +82,13 @@ export class PageModel {
     // Drafts contain values that the next account may not be allowed to read.
     token.subscribe(() => this.drafts.clear());
     effect(() => this.sampleLoad(wallMs.value));
+  }
+
+  /** What node `from` reports about `to`. Undefined without a recent report. */
+  private reportedPeer(from: number, to: number) {
+    const feed = this.cluster.feedOf(from);
+    if (feed === null || !this.cluster.isFresh(feed)) return undefined;
+    return feed.live.value?.peers.find(({ id }) => id === to);
   }
 
   private sampleLoad(atMs: number): void {
@@ -104,12 +119,6 @@ export class PageModel {
   }
 }
 
-export interface DrawnChart {
-  readonly chart: ChartAnswer;
-  readonly arrows: readonly Arrow[];
-  readonly shapes: ChartShapes;
-}
-
 /** Reads each chart once, and lays it out in a worker. */
 class ChartLayouts {
   private readonly elk: InstanceType<typeof ELK>;
@@ -138,8 +147,6 @@ class ChartLayouts {
   private async layOut(name: string): Promise<DrawnChart | null> {
     const chart = await attempt(this.cluster.client().inspection.chart(name));
     if (chart instanceof Error) return null;
-    const arrows = buildArrows(chart);
-    const layout = await this.elk.layout(layoutInput(chart, arrows));
-    return { chart, arrows, shapes: chartShapes(chart, arrows, layout) };
+    return layOutChart(chart, this.elk);
   }
 }

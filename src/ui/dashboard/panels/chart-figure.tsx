@@ -1,4 +1,5 @@
 /** Draws a chart, and lists its transitions. */
+import type { ComponentChildren } from "preact";
 import {
   type ArrowShape,
   type ChartShapes,
@@ -18,17 +19,26 @@ interface ChartFigureProps {
   /** The sequence number of the last transition. A new one restarts the animation. */
   readonly takenSeq: number;
   readonly label: string;
+  /** Controls beside the zoom buttons. */
+  readonly tools?: ComponentChildren;
 }
 
 const MARGIN = 8;
 
-export function ChartFigure({ label, highlighted, shapes, taken, takenSeq }: ChartFigureProps) {
+export function ChartFigure({
+  label,
+  highlighted,
+  shapes,
+  taken,
+  takenSeq,
+  tools,
+}: ChartFigureProps) {
   const size = { width: shapes.width + 2 * MARGIN, height: shapes.height + 2 * MARGIN };
   const box = `${-MARGIN} ${-MARGIN} ${size.width} ${size.height}`;
-  const active = [...highlighted].at(-1);
+  const active = shapes.states.findLast(({ id }) => highlighted.has(id))?.id;
   const followed = active === undefined ? null : `.state[data-state="${CSS.escape(active)}"]`;
   return (
-    <ZoomFrame label="Drawing" size={size} followed={followed}>
+    <ZoomFrame label="Drawing" size={size} followed={followed} tools={tools}>
       <svg class="chart" viewBox={box} role="img">
         <title>{label}</title>
         <defs>

@@ -12,6 +12,7 @@ import {
   type NodePosition,
 } from "../view/links";
 import { findLeader, type NodeView, roleTitle } from "../view/node-view";
+import { type Band, layOutSides, type Side } from "../view/partition";
 import { useSize } from "./use-size";
 
 export interface LinkState {
@@ -30,6 +31,8 @@ interface ClusterFigureProps {
   readonly nodes: readonly NodeView[];
   /** Returns null for a link that is not drawn. */
   readonly linkState: (from: number, to: number) => LinkState | null;
+  /** The sides of a network partition. The default is none. */
+  readonly sides?: readonly Side[];
   readonly shownId: number | null;
   readonly onChoose: (id: number) => void;
 }
@@ -37,13 +40,22 @@ interface ClusterFigureProps {
 /** The size in CSS pixels that is used until the figure has been measured. */
 const INITIAL_SIZE = { width: 520, height: 340 };
 
-/** Draws the cluster: nodes on a ring, and the messages between them. */
-export function ClusterFigure({ linkState, nodes, onChoose, shownId }: ClusterFigureProps) {
+/** Draws the cluster: nodes on a ring or grouped by side, and the messages between them. */
+export function ClusterFigure({
+  linkState,
+  nodes,
+  onChoose,
+  shownId,
+  sides = [],
+}: ClusterFigureProps) {
   const leaderId = findLeader(nodes)?.id;
   const box = useRef<HTMLDivElement>(null);
   const measured = useSize(box);
   const size = measured.width > 0 ? measured : INITIAL_SIZE;
-  const positions = layOutRing(nodes.map(({ id }) => id));
+  const split = sides.length > 0 ? layOutSides(sides) : null;
+  const isWithinSide = ({ from, to }: Link) =>
+    sides.every(({ ids }) => ids.includes(from.id) === ids.includes(to.id));
+  const positions = split?.positions ?? layOutRing(nodes.map(({ id }) => id));
   const links = positions.flatMap((from) =>
     positions.flatMap((to): Link[] => {
       const state = from === to ? null : linkState(from.id, to.id);
@@ -51,14 +63,17 @@ export function ClusterFigure({ linkState, nodes, onChoose, shownId }: ClusterFi
     }),
   );
   return (
-    <div class="cluster-figure" ref={box}>
+    <div class="cluster-figure" ref={box} style={{ minHeight: split ? `${split.heightPx}px` : "" }}>
+      {split?.bands.map((band) => (
+        <SideBand key={band.ids.join()} band={band} />
+      ))}
       <svg viewBox={`0 0 ${size.width} ${size.height}`} aria-hidden="true">
-        {links.map((link) => (
+        {links.filter(isWithinSide).map((link) => (
           <LinkLine
             key={`${link.from.id}-${link.to.id}`}
             link={link}
             bow={curveBetween(link.from, link.to, size)}
-            isMain={link.from.id === leaderId}
+            isMain={split === null && link.from.id === leaderId}
           />
         ))}
       </svg>
@@ -86,6 +101,21 @@ export function ClusterFigure({ linkState, nodes, onChoose, shownId }: ClusterFi
         ))}
       </ul>
     </div>
+  );
+}
+
+function SideBand({ band: { height, ids, kind, title, top } }: { band: Band }) {
+  return (
+    <p
+      class="partition-side"
+      data-side={kind}
+      data-nodes={ids.join()}
+      style={{ top: `${top * 100}%`, height: `${height * 100}%` }}
+    >
+      {top > 0 && kind !== "lost" && <span class="partition-divider">network partition</span>}
+      {title}
+      <span class="unseen">: node {ids.map((id) => nodeName(id)).join(", ")}</span>
+    </p>
   );
 }
 

@@ -15,11 +15,14 @@ import { usePage } from "./page-context";
 import { Panel } from "./panel";
 
 export function ClusterPanel() {
-  const { chosenNode, cluster, shownNode } = usePage();
+  const { chosenNode, cluster, shownNode, sides } = usePage();
   const quorum = cluster.status.value?.quorum;
   const note = cluster.isUnreachable.value
     ? "no node responds"
-    : quorum && `${quorum.reachable} of ${quorum.voters} voters reachable, ${quorum.needed} needed`;
+    : sides.value.length > 0
+      ? "partitioned"
+      : quorum &&
+        `${quorum.reachable} of ${quorum.voters} voters reachable, ${quorum.needed} needed`;
   const node = shownNode.value;
   const rights = cluster.rights.value;
   return (
@@ -27,6 +30,7 @@ export function ClusterPanel() {
       <ClusterFigure
         nodes={cluster.nodes.value}
         linkState={(from, to) => linkState(cluster, from, to)}
+        sides={sides.value}
         shownId={node?.id ?? null}
         onChoose={(id) => (chosenNode.value = id)}
       />

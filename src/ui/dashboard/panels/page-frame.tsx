@@ -168,10 +168,15 @@ function Notices() {
 
 /** The headline with the cluster's health, as diagnosed by the gateway node. */
 function Diagnosis() {
-  const { cluster } = usePage();
+  const { cluster, sides } = usePage();
   const isOpen = useSignal(false);
   const why = cluster.why.value;
-  const { condition, says } = headline(why, !cluster.isUnreachable.value, cluster.nodes.value);
+  const { condition, says } = headline(
+    why,
+    !cluster.isUnreachable.value,
+    cluster.nodes.value,
+    sides.value,
+  );
   return (
     <section class="why" data-condition={condition} aria-label="Diagnosis">
       <p class="why-says">

@@ -5,11 +5,12 @@ import type { ComponentChildren } from "preact";
 import { useEffect } from "preact/hooks";
 import type { InspectAnswer, Transition } from "../../../client/index";
 import { machineTitle, namedReason, nodeName } from "../live/node-names";
-import type { DrawnChart } from "../live/page-model";
 import { activeStates, arrowTaken } from "../view/chart";
+import type { DrawnChart } from "../view/chart-overview";
 import { formatDuration } from "../view/formats";
 import { formatStep, kindOf } from "../view/transitions";
 import { ChartFigure, ChartTable } from "./chart-figure";
+import { Checkbox } from "./checkbox";
 import { Choice } from "./choice";
 import { Panel } from "./panel";
 
@@ -76,12 +77,23 @@ interface ChartViewProps {
 }
 
 function ChartView({ drawn, last, machine, name }: ChartViewProps) {
-  const taken = last === null ? null : arrowTaken(drawn.arrows, last);
+  const isDetailed = useSignal(false);
+  const { arrows, shapes } = isDetailed.value ? drawn : (drawn.overview ?? drawn);
+  const taken = last === null ? null : arrowTaken(arrows, last);
   return (
     <>
       <figure>
         <ChartFigure
-          shapes={drawn.shapes}
+          shapes={shapes}
+          tools={
+            drawn.overview && (
+              <Checkbox
+                label="Details"
+                isChecked={isDetailed.value}
+                onChange={(isChecked) => (isDetailed.value = isChecked)}
+              />
+            )
+          }
           highlighted={activeStates(machine?.state ?? null)}
           taken={taken?.id ?? null}
           takenSeq={last?.seq ?? 0}

@@ -14,11 +14,12 @@ interface ZoomFrameProps {
   readonly size: Extent;
   /** A selector for the part of the drawing that is kept in view, or null for none. */
   readonly followed: string | null;
+  readonly tools: ComponentChildren;
   /** The drawing, which must fill its parent. */
   readonly children: ComponentChildren;
 }
 
-export function ZoomFrame({ children, followed, label, size }: ZoomFrameProps) {
+export function ZoomFrame({ children, followed, label, size, tools }: ZoomFrameProps) {
   const frame = useRef<HTMLElement>(null);
   const viewport = useMemo(() => new Viewport(frame), []);
   const frameSize = useSize(frame);
@@ -29,7 +30,7 @@ export function ZoomFrame({ children, followed, label, size }: ZoomFrameProps) {
   );
   return (
     <div class="zoom">
-      <ZoomButtons viewport={viewport} />
+      <ZoomButtons viewport={viewport} tools={tools} />
       {/* biome-ignore lint/a11y/noNoninteractiveTabindex: Justification: it scrolls. */}
       <section ref={frame} class="zoom-frame" tabIndex={0} aria-label={label}>
         <div class="zoom-drawing">{children}</div>
@@ -39,7 +40,7 @@ export function ZoomFrame({ children, followed, label, size }: ZoomFrameProps) {
 }
 
 /** A button at its limit is not `disabled`, because it would lose the keyboard focus. */
-function ZoomButtons({ viewport }: { viewport: Viewport }) {
+function ZoomButtons({ tools, viewport }: { tools: ComponentChildren; viewport: Viewport }) {
   const scale = viewport.scale.value;
   const percent = `${Math.round(scale * 100)}%`;
   return (
@@ -48,6 +49,7 @@ function ZoomButtons({ viewport }: { viewport: Viewport }) {
         <span class="zoom-hint-mouse">Drag to pan. Hold Ctrl and scroll to zoom.</span>
         <span class="zoom-hint-touch">Drag or pinch.</span>
       </p>
+      {tools}
       <button
         type="button"
         aria-label="Zoom out"

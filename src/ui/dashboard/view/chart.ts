@@ -105,9 +105,13 @@ export function layoutInput(chart: ChartAnswer, arrows: readonly Arrow[]): ElkNo
 const padding = (top: number, side: number): string =>
   `[top=${top},left=${side},bottom=${side},right=${side}]`;
 
+/** The width of a box that holds only `title`. */
+export const stateWidth = (title: string): number =>
+  title.length * STATE_CHARACTER_WIDTH + STATE_MARGIN;
+
 function box(chart: ChartAnswer, state: ChartState): ElkNode {
   const inner = chart.states.filter(({ parent }) => parent === state.id);
-  const width = state.key.length * STATE_CHARACTER_WIDTH + STATE_MARGIN;
+  const width = stateWidth(state.key);
   if (inner.length === 0) return { id: state.id, width, height: STATE_HEIGHT };
   return {
     id: state.id,

@@ -1,6 +1,7 @@
 /** Formats the sentences that nodes report. */
 import type { WhyAnswer } from "../../../client/index";
 import { findLeader, type NodeView } from "./node-view";
+import type { Side } from "./partition";
 
 const NO_RESPONSE = "No node responds. The page shows the last known state.";
 
@@ -13,9 +14,11 @@ export function headline(
   why: WhyAnswer | null,
   isReachable: boolean,
   nodes: readonly NodeView[] = [],
+  sides: readonly Side[] = [],
 ) {
   if (!isReachable) return { condition: "down", says: NO_RESPONSE };
   if (why === null) return { condition: "unknown", says: "Connecting…" };
+  if (sides.length > 0) return describePartition(nodes, sides);
   const election = why.leader.ok ? describeElection(nodes, why.leader.id) : null;
   if (election !== null) return election;
   const says = sentence(why.summary, why.name ?? why.node);
@@ -23,6 +26,24 @@ export function headline(
   return why.leader.ok && why.writes.ok
     ? { condition: "degraded", says: `Reads and writes work. ${says}` }
     : { condition: "down", says };
+}
+
+/** A node's diagnosis covers only its own side, so the page describes a partition itself. */
+function describePartition(nodes: readonly NodeView[], sides: readonly Side[]) {
+  const nodesOf = (wanted: Side["kind"]) =>
+    nodes.filter(({ id }) => sides.some(({ ids, kind }) => kind === wanted && ids.includes(id)));
+  const list = (some: readonly NodeView[]) => {
+    const names = new Intl.ListFormat("en-GB").format(some.map(({ id, name }) => `${name ?? id}`));
+    return `${some.length === 1 ? "node" : "nodes"} ${names}`;
+  };
+  const majority = nodesOf("majority");
+  if (majority.length === 0)
+    return { condition: "down", says: "Network partition: no side has a quorum." };
+  const split = `Network partition: ${list(nodesOf("minority"))} cannot reach ${list(majority)}.`;
+  const leader = findLeader(majority);
+  return leader === null
+    ? { condition: "down", says: `${split} The majority has no leader yet.` }
+    : { condition: "degraded", says: `${split} The majority's leader is ${list([leader])}.` };
 }
 
 /** Describes an election or the loss of `lastLeader`. Returns null while there is a leader. */

@@ -2,8 +2,7 @@
 import ELK from "elkjs/lib/elk-api";
 import { charts } from "../../../machines/chart/charts";
 import { defineChart } from "../../../machines/chart/definition";
-import type { DrawnChart } from "../../dashboard/live/page-model";
-import { buildArrows, chartShapes, layoutInput } from "../../dashboard/view/chart";
+import { type DrawnChart, layOutChart } from "../../dashboard/view/chart-overview";
 
 export type { DrawnChart };
 
@@ -32,8 +31,6 @@ async function layOut(name: string, workerUrl: string): Promise<DrawnChart> {
     })),
     transitions: transitions.map((one) => ({ ...one, actions: [...one.actions] })),
   };
-  const arrows = buildArrows(chart);
   elk ??= new ELK({ workerUrl });
-  const layout = await elk.layout(layoutInput(chart, arrows));
-  return { chart, arrows, shapes: chartShapes(chart, arrows, layout) };
+  return layOutChart(chart, elk);
 }

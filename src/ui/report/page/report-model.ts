@@ -2,8 +2,7 @@
 import { batch, computed, type Signal, signal } from "@preact/signals";
 import ELK from "elkjs/lib/elk-api";
 import type { Transition } from "../../../client/index";
-import type { DrawnChart } from "../../dashboard/live/page-model";
-import { buildArrows, chartShapes, layoutInput } from "../../dashboard/view/chart";
+import { type DrawnChart, layOutChart } from "../../dashboard/view/chart-overview";
 import { type Interval, mergeTransitions, within } from "../../dashboard/view/transitions";
 import type { PageContent } from "../page-content";
 import { findLostLinks, type LostLink } from "../story/absences";
@@ -102,9 +101,7 @@ export class ReportModel {
     if (chart === undefined) return null;
     const layOut = async (): Promise<DrawnChart> => {
       this.elk ??= startLayoutWorker(this.layoutWorker);
-      const arrows = buildArrows(chart);
-      const layout = await (await this.elk).layout(layoutInput(chart, arrows));
-      return { chart, arrows, shapes: chartShapes(chart, arrows, layout) };
+      return layOutChart(chart, await this.elk);
     };
     const drawing = this.drawn.get(name) ?? layOut();
     this.drawn.set(name, drawing);
