@@ -48,6 +48,16 @@ const inCluster =
 describe("inspect", () => {
   const leads = { to: "leader.serving", reason: "won term 7 with 2 of 3 votes" };
 
+  test.each([
+    ["--xstate --once", "cannot be used with"],
+    ["--xstate --xstate-url file:///inspector", "not an http or https URL"],
+    ["--xstate-url http://127.0.0.1:1", "needs --xstate"],
+  ])("rejects %s", async (flags, message) => {
+    const { code, err } = await new TestCli().run(["inspect", ...flags.split(" ")]);
+    expect(code).toBe(2);
+    expect(err).toContain(message);
+  });
+
   test("prints the past transitions of all nodes in time order, with reasons", async () => {
     const cli = new TestCli();
     cli.network.script(A, nodeWith(1, [transition(1, 5, 1_000), transition(1, 6, 3_000, leads)]));

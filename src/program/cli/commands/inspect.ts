@@ -1,5 +1,6 @@
 /** The `inspect` command, which shows the state machine transitions or states of all nodes. */
-import type { CommandUnknownOpts } from "@commander-js/extra-typings";
+import { type CommandUnknownOpts, InvalidArgumentError, Option } from "@commander-js/extra-typings";
+import { expandBarePortUrl } from "../../../base/bare-port";
 import { escapeControls } from "../../../base/control-characters";
 import {
   type Client,
@@ -15,6 +16,7 @@ import { EXIT, type ExitCode, UsageError } from "../exit-codes";
 import { formatAge, hangingIndent } from "../format";
 import { type Column, renderTable } from "../table";
 import type { Paint } from "../terminal";
+import { INSPECTOR_URL_DEFAULT, serveInspector } from "../xstate-bridge";
 
 /** The default number of past transitions to print per node. */
 const TAIL_DEFAULT = 10;
@@ -39,11 +41,24 @@ export function addInspect(program: CommandUnknownOpts, run: Run): void {
     )
     .option("--once", "print past transitions and exit")
     .option("--states", "print the current state of every machine instead")
-    .action((machine, { once, states, tail }) =>
+    .addOption(
+      new Option("--xstate", "serve the transitions to XState's inspector").conflicts([
+        "once",
+        "states",
+        "tail",
+      ]),
+    )
+    .option(
+      "--xstate-url <url>",
+      `the inspector's page (default: ${INSPECTOR_URL_DEFAULT})`,
+      readInspectorUrl,
+    )
+    .action((machine, { once, states, tail, xstate, xstateUrl }) =>
       run(async (context) => {
         const clients = context.client.endpoints.map((endpoint) =>
           context.createClientFor(endpoint),
         );
+        if (xstateUrl && !xstate) throw new UsageError("--xstate-url needs --xstate");
         if (states === true) return printStates(context, clients);
         const filter = machine === undefined ? {} : { machine };
         const count = Math.min(tail ?? TAIL_DEFAULT, TAIL_MAX);
@@ -52,14 +67,20 @@ export function addInspect(program: CommandUnknownOpts, run: Run): void {
         );
         assertOneCluster(clients);
         const items = histories.flatMap((history) => history.items);
-        for (const item of items.toSorted((a, b) => a.wall_ms - b.wall_ms)) {
-          await printTransition(context, item);
-        }
         const hasResponse = histories.some(({ nextFrom }) => nextFrom !== null);
         if (machine !== undefined && hasResponse && items.length === 0) {
           context.terminal.printError(
             `balsa: no transitions of ${machine}; --states lists the machines`,
           );
+        }
+        if (xstate === true) {
+          const inspector = xstateUrl ?? new URL(INSPECTOR_URL_DEFAULT);
+          return hasResponse
+            ? serveInspector(context, clients, { inspector, machine })
+            : EXIT.failed;
+        }
+        for (const item of items.toSorted((a, b) => a.wall_ms - b.wall_ms)) {
+          await printTransition(context, item);
         }
         if (once === true) return hasResponse ? EXIT.ok : EXIT.failed;
         await Promise.all(histories.map((history) => followNode(context, history, filter)));
@@ -72,6 +93,12 @@ export function addInspect(program: CommandUnknownOpts, run: Run): void {
     "balsa inspect --states",
     "balsa inspect raft --json | jq .reason",
   ]);
+}
+
+function readInspectorUrl(text: string): URL {
+  const url = URL.parse(expandBarePortUrl(text));
+  if (url !== null && /^https?:$/.test(url.protocol)) return url;
+  throw new InvalidArgumentError("it is not an http or https URL");
 }
 
 /** Throws a `UsageError` if the nodes belong to different clusters. */
