@@ -131,6 +131,8 @@ async function readDocument(): Promise<OpenApiDocument> {
 export async function apiTypes(): Promise<string> {
   const { components, paths } = await readDocument();
   const routes = Object.entries(paths).flatMap(([path, operations]) => {
+    // Eden would take `api.get({ key })` for a request to `/`.
+    if (path === "/get/{key}") return [];
     const segments = path
       .replaceAll(/\{(\w+)\}/g, ":$1")
       .split("/")

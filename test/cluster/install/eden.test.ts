@@ -22,7 +22,7 @@ async function main() {
   if (set.error) throw set.error;
   const revision: number = set.data.revision;
   const key = encodeURIComponent("a/b");
-  const found = await api.get({ key }).get({ query: { consistency: "stale" } });
+  const found = await api.v1.kv({ key }).get({ query: { consistency: "stale" } });
   console.log(found.data?.value, found.data?.mod_revision === revision);
   const { error } = await api.v1.kv({ key }).put({ n: 1 }, { headers: { "If-None-Match": "*" } });
   if (error?.status === 412) console.log(error.value.code);
@@ -48,15 +48,17 @@ export async function mistakes() {
   api.set.post({ value: 1 });
   // @ts-expect-error A key is a string.
   api.set.post({ key: 1, value: 1 });
+  // @ts-expect-error Eden cannot call this route.
+  api.get({ key: "a" });
   // @ts-expect-error There is no such route.
   api.v1.nothing.get();
   // @ts-expect-error There is no such consistency.
-  api.get({ key: "a" }).get({ query: { consistency: "eventual" } });
+  api.v1.kv({ key: "a" }).get({ query: { consistency: "eventual" } });
   // @ts-expect-error Nested operations are typed too.
   api.v1.txn.post({ then: [{ then: [{ increment: "n", by: "2" }] }] });
   // @ts-expect-error The fencing token is missing.
   api.v1.locks({ name: "a" }).delete();
-  const { data, error } = await api.get({ key: "a" }).get();
+  const { data, error } = await api.v1.kv({ key: "a" }).get();
   // @ts-expect-error A version is a number.
   data?.version satisfies string | undefined;
   // @ts-expect-error There is no such field.
