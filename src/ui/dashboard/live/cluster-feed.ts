@@ -1,6 +1,6 @@
 /**
  * Tracks the whole cluster with a stream from each node and by polling the status from one node,
- * the gateway. The page reconnects to a lost node only once the gateway reports it as healthy.
+ * the gateway. The page reconnects to a lost node soon after the gateway reports it as healthy.
  */
 import { batch, computed, effect, signal, untracked } from "@preact/signals";
 import { ALL_RIGHTS, accessToRights, type Rights } from "../../../client/admin/own-rights";
@@ -30,8 +30,11 @@ const POLL_MS = 1_000;
 const POLL_TIMEOUT_MS = 1_500;
 /** Delay before reconnecting. It gives the other nodes time to detect the failure too. */
 const RETRY_MS = 3_000;
-/** Retry delay for a node that the page has never reached and may be unable to reach. */
-const RETRY_NEVER_REACHED_MS = 20_000;
+/**
+ * Retry delay for a node that the page has never reached, or that the gateway cannot reach. The
+ * latter may be running on the other side of a partition.
+ */
+const RETRY_UNLIKELY_MS = 20_000;
 
 /** Redirects to the node's advertised address if necessary. Returns whether it did. */
 function redirectIfNeeded({ nodes }: StatusAnswer, id: number | null): boolean {
@@ -228,7 +231,7 @@ export class ClusterFeed {
     if (added.length > 0 || kept.length < known.length) this.feeds.value = [...kept, ...added];
     for (const feed of this.feeds.peek()) {
       const reported = nodes.find(({ id }) => id === feed.id);
-      if (reported?.healthy === true || added.includes(feed)) this.reconnect(feed);
+      this.reconnect(feed, reported?.healthy !== true);
     }
   }
 
@@ -241,9 +244,9 @@ export class ClusterFeed {
     for (const feed of feeds) this.reconnect(feed);
   }
 
-  private reconnect(feed: NodeFeed): void {
+  private reconnect(feed: NodeFeed, isReportedDown = false): void {
     if (!this.mayInspect.peek()) return;
-    const waitMs = feed.live.peek() === null ? RETRY_NEVER_REACHED_MS : RETRY_MS;
+    const waitMs = isReportedDown || feed.live.peek() === null ? RETRY_UNLIKELY_MS : RETRY_MS;
     const lastMs = Math.max(feed.triedAtMs, feed.lostAtMs);
     if (performance.now() - lastMs >= waitMs) void feed.connect();
   }
