@@ -1,5 +1,5 @@
 /**
- * The server of `balsa inspect --xstate`. One URL serves a WebSocket with the inspector's events, and
+ * The server of `balsa inspect --xstate`. One URL serves a WebSocket with the events, and
  * a page that passes them on to the inspector in a frame. The server of `@statelyai/inspect` is not
  * used, because it listens on all interfaces, accepts any client, and forgets the charts after 200
  * events.
@@ -48,7 +48,7 @@ export async function serveInspector(
   });
   try {
     const url = `${server.url.origin}${path}`;
-    const note = `That page loads ${inspector.href} and passes it the transitions, without keys or values.`;
+    const note = `It passes the transitions to ${inspector.href}, without keys or values.`;
     const result = { url, websocket: url.replace("http", "ws") };
     await printResult(context, result, () => `inspector ${url}\n${note}\nPress Ctrl-C to stop.\n`);
     if (!context.signal.aborted)
@@ -75,7 +75,7 @@ async function feedFrom(client: Client, feed: InspectorFeed, { pause, terminal }
   }
 }
 
-/** Connects whenever the inspector announces itself, so that it always receives the charts first. */
+/** Connects whenever the inspector announces itself, so that it receives the charts first. */
 const bridgePage = (inspector: URL): string => `<!doctype html>
 <html lang="en">
 <meta charset="utf-8">

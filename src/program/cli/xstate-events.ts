@@ -1,5 +1,5 @@
 /**
- * Translates a node's recorded transitions into the events of XState's inspector. The events contain
+ * Translates a node's recorded transitions into the events of XState's inspector. They contain
  * only charts, the names of states and events, terms and log indexes. Contexts and reasons are left
  * out, because the inspector's page belongs to a third party.
  */
@@ -108,7 +108,7 @@ function stateValue(path: string): string | object {
   return rest.length === 0 ? key : { [key]: stateValue(rest.join(".")) };
 }
 
-/** Rebuilds the argument of `createMachine` from a node's chart, so it matches the node's version. */
+/** Rebuilds the argument of `createMachine` from a node's chart, whatever its version. */
 function machineConfig({ chart, states, transitions }: ChartAnswer): object {
   const root = states.find(({ parent }) => parent === null);
   const stateConfig = ({ entry, exit, id, initial, type }: (typeof states)[number]): object => {

@@ -1,6 +1,6 @@
 /**
- * Tests `balsa inspect --xstate` against the receivers of `@statelyai/inspect`. A local page replaces
- * Stately's hosted one, which no test may contact.
+ * Tests `balsa inspect --xstate` against the receivers of `@statelyai/inspect`. A local page
+ * replaces Stately's hosted one, which no test may contact.
  */
 import { expect, test } from "bun:test";
 import { join } from "node:path";
@@ -17,7 +17,8 @@ import { urlOf } from "./page-actions";
 
 const RECEIVER_PAGE = `<script type="module">
 import { createBrowserReceiver } from "/library.js";
-createBrowserReceiver().subscribe(({ type, sessionId }) => document.body.append(type + " " + sessionId + ";"));
+createBrowserReceiver().subscribe(({ type, sessionId }) =>
+  document.body.append(type + " " + sessionId + ";"));
 </script><body>`;
 
 async function bundleLibrary(): Promise<Response> {

@@ -1,5 +1,5 @@
 /**
- * Lays out a chart in full and as an overview. The overview has arrows only between top-level states,
+ * Lays out a chart in full and as an overview. The overview connects only top-level states,
  * and lists substates in a row, so that the roles of Raft fit on a laptop's screen together.
  */
 import type { ElkNode } from "elkjs/lib/elk-api";

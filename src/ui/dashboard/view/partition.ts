@@ -13,7 +13,7 @@ export interface Side {
 /**
  * Returns the groups of responding nodes that have no link to each other, the majority first, and
  * then the nodes that do not respond. Returns no sides unless there are two such groups, because a
- * node that does not respond may simply be down. `isCut` reports whether a link is known to be down.
+ * node that does not respond may simply be down. `isCut` is true for a link known to be down.
  */
 export function findSides(
   nodes: readonly Member[],

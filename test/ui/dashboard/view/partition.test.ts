@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { findSides } from "../../../../src/ui/dashboard/view/partition";
 
-/** One letter for each node: `v` is a voter, `l` a learner, and `x` a voter that does not respond. */
+/** A letter per node: `v` is a voter, `l` a learner, and `x` a voter that does not respond. */
 function sidesOf(letters: string, isCut: (from: number, to: number) => boolean) {
   const nodes = [...letters].map((letter, at) => ({
     id: at + 1,
