@@ -3,17 +3,23 @@
  * only charts, the names of states and events, terms and log indexes. Contexts and reasons are left
  * out, because the inspector's page belongs to a third party.
  */
-import type { StatelyInspectionEvent } from "@statelyai/inspect";
 import { type ChartAnswer, type Client, isClientError, type Transition } from "../../client/index";
 
 /** The version of `@statelyai/inspect` whose format the events have. */
 const FORMAT_VERSION = "0.7.2";
 
+type InspectionEvent = Record<"_version" | "createdAt" | "id" | "rootId" | "sessionId", string> &
+  (
+    | { type: "@xstate.actor"; name: string; definition: string; snapshot: object }
+    | { type: "@xstate.event"; event: { type: string } }
+    | { type: "@xstate.snapshot"; event: { type: string }; snapshot: object }
+  );
+
 export interface InspectorFeed {
   /** A machine or a kind of machine. Undefined selects all. */
   readonly machine: string | undefined;
   readonly signal: AbortSignal;
-  readonly send: (event: StatelyInspectionEvent) => void;
+  readonly send: (event: InspectionEvent) => void;
 }
 
 type Step = Pick<Transition, "event" | "machine" | "node" | "to" | "wall_ms"> &
@@ -86,18 +92,16 @@ export class NodeActors {
       status: to === null ? "stopped" : "active",
       value: stateValue(to ?? this.states.get(machine) ?? ""),
       context: { term, index },
-      output: undefined,
-      error: undefined,
-    } as const;
+    };
     if (!this.states.has(machine)) {
       const [kind = ""] = machine.split("/");
       const chart = this.definitions.get(kind === "link" ? "connection" : kind);
       const actor = { name: sessionId, definition: chart ?? JSON.stringify({ id: kind }) };
-      send({ ...header(), type: "@xstate.actor", ...actor, parentId: undefined, snapshot });
+      send({ ...header(), type: "@xstate.actor", ...actor, snapshot });
     }
     this.states.set(machine, to);
     const event = { type };
-    send({ ...header(), type: "@xstate.event", event, sourceId: undefined });
+    send({ ...header(), type: "@xstate.event", event });
     send({ ...header(), type: "@xstate.snapshot", event, snapshot });
   }
 }
