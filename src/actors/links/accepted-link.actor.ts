@@ -3,6 +3,7 @@
 import { MalformedError } from "../../codec/byte-reader";
 import type { FrameType } from "../../codec/frames";
 import { decodeHello, encodeHello, encodeRefusal } from "../../codec/hello";
+import { encodePong } from "../../codec/pong";
 import { type AcceptanceEffect, acceptanceMachine } from "../../machines/links/acceptance.machine";
 import type { Hello, Refusal } from "../../model/messages";
 import type { Address } from "../../model/types";
@@ -10,6 +11,7 @@ import { hostMachine, type MachineHost } from "../runtime/machine-host";
 import { FramedStream, type FrameHandlers } from "./framed-stream";
 import { answerInquiry, type InquiryHandler } from "./inquiries";
 import type { LinkEnvironment } from "./link-environment";
+import { BandwidthMeter } from "./link-speed";
 import type { ByteStream } from "./stream";
 
 export interface AcceptedLinkHandlers {
@@ -32,6 +34,7 @@ export interface AcceptedLinkHandlers {
 export class AcceptedLink implements FrameHandlers {
   readonly remote: string;
   readonly stream: FramedStream;
+  readonly bandwidth: BandwidthMeter;
   private readonly machine: MachineHost<typeof acceptanceMachine>;
   /** The peer's hello, or null until the handshake succeeds. */
   private peer: Hello | null = null;
@@ -50,6 +53,7 @@ export class AcceptedLink implements FrameHandlers {
     private readonly handlers: AcceptedLinkHandlers,
   ) {
     const { limits, clock, scheduleFlush } = environment;
+    this.bandwidth = new BandwidthMeter(clock);
     this.remote = stream.remote;
     this.stream = new FramedStream(this, limits, scheduleFlush).attach(stream);
     this.machine = hostMachine(acceptanceMachine, {
@@ -76,7 +80,8 @@ export class AcceptedLink implements FrameHandlers {
     // An accepted stream is open from the start.
   }
 
-  onBytes(): void {
+  onBytes(count: number): void {
+    this.bandwidth.onChunk(count, this.stream.isWithinFrame);
     this.reportBacklog();
     if (!this.reportsNextBytes) return;
     this.reportsNextBytes = false;
@@ -121,7 +126,7 @@ export class AcceptedLink implements FrameHandlers {
 
   private sendPong(): void {
     this.respondedMs = this.environment.clock.nowMs();
-    this.stream.send("pong");
+    this.stream.send("pong", encodePong(this.bandwidth.narrowBytesPerSecond));
   }
 
   private onHandshakeFrame(type: FrameType, body: Uint8Array): void {

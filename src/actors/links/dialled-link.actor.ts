@@ -6,11 +6,13 @@ import { Histogram } from "../../base/histogram";
 import { MalformedError } from "../../codec/byte-reader";
 import { type FrameType, frameBytesAtLevel } from "../../codec/frames";
 import { decodeHello, decodeRefusal, encodeHello } from "../../codec/hello";
+import { decodePong } from "../../codec/pong";
 import { type ConnectionEffect, connectionMachine } from "../../machines/links/connection.machine";
 import type { Hello, Refusal } from "../../model/messages";
 import { hostMachine, type MachineHost } from "../runtime/machine-host";
 import { FramedStream, type FrameHandlers } from "./framed-stream";
 import type { LinkEnvironment } from "./link-environment";
+import { RecentRoundTrips } from "./link-speed";
 import type { LinkStatus, Peer } from "./transport";
 
 export interface DialledLinkHandlers {
@@ -45,6 +47,9 @@ export class DialledLink implements FrameHandlers {
   /** Whether the peer was reporting a backlog when the last ping was sent. */
   private isPingQueued = false;
   private readonly roundTrips = new Histogram();
+  private readonly recentRoundTrips = new RecentRoundTrips();
+  /** The low bandwidth that the last pong reported. */
+  private outboundBytesPerSecond: number | null = null;
   /** Whether an attempt to connect has failed since the link was last open. */
   hasDialFailed = false;
 
@@ -88,7 +93,11 @@ export class DialledLink implements FrameHandlers {
     const { reason, refusal } = snapshot.context;
     const { aliveMs, peer, roundTrips } = this;
     const shared = { peer: peer.id, address: peer.address, reason, refusal, aliveMs, roundTrips };
-    if (snapshot.matches("open")) return { ...shared, state: "open" };
+    if (snapshot.matches("open")) {
+      const { outboundBytesPerSecond, recentRoundTrips } = this;
+      const roundTripMs = recentRoundTrips.typicalMs;
+      return { ...shared, outboundBytesPerSecond, roundTripMs, state: "open" };
+    }
     if (snapshot.matches("connecting")) return { ...shared, state: "connecting" };
     if (snapshot.matches("handshaking")) return { ...shared, state: "handshaking" };
     return { ...shared, state: "backoff" };
@@ -113,6 +122,7 @@ export class DialledLink implements FrameHandlers {
         this.machine.send({ type: "greeting.refused", refusal: decodeRefusal(body), by: "peer" });
         break;
       case "pong":
+        this.outboundBytesPerSecond = decodePong(body);
         this.onPong();
         break;
       default:
@@ -142,11 +152,17 @@ export class DialledLink implements FrameHandlers {
   /** A pong that answers a ping shows only that the process runs, so it is not reported. */
   private onPong(): void {
     const isAnswer = this.machine.snapshot().matches({ open: "asked" }) && !this.isPingQueued;
-    if (isAnswer) this.roundTrips.observe((this.environment.clock.nowMs() - this.pingedMs) / 1_000);
+    if (isAnswer) this.recordRoundTrip();
     this.pongsSincePing++;
     this.recordActivity();
     this.machine.send({ type: "pong.received" });
     if (!isAnswer && this.open) this.handlers.onBytesArrived();
+  }
+
+  private recordRoundTrip(): void {
+    const ms = this.environment.clock.nowMs() - this.pingedMs;
+    this.roundTrips.observe(ms / 1_000);
+    this.recentRoundTrips.add(ms);
   }
 
   private recordActivity(): void {

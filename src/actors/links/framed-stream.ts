@@ -12,7 +12,7 @@ import type { ByteStream, NodeClaim, StreamHandlers } from "./stream";
 export interface FrameHandlers {
   onOpen(): void;
   /** Called for each received chunk, before its frames are parsed. */
-  onBytes(): void;
+  onBytes(count: number): void;
   /** Throwing `MalformedError` here closes the stream, like a malformed frame. */
   onFrame(type: FrameType, body: Uint8Array): void;
   /** The peer resumed reading after backpressure. */
@@ -104,7 +104,7 @@ export class FramedStream implements StreamHandlers {
 
   onData(bytes: Uint8Array): void {
     if (this.closed) return;
-    this.owner.onBytes();
+    this.owner.onBytes(bytes.length);
     try {
       this.reader.read(bytes, (type, body) => {
         this.owner.onFrame(type, body);

@@ -44,11 +44,11 @@ export class BandwidthMeter {
     return isRecent ? narrow.bytesPerSecond : null;
   }
 
-  /** Records a received chunk. `isMidFrame` is whether it left a frame incomplete. */
-  onChunk(bytes: number, isMidFrame: boolean): void {
-    if (this.#sample !== null) this.#extend(this.#sample, bytes);
-    if (isMidFrame) this.#sample ??= startSample(this.clock.nowMs());
-    else this.#sample = null;
+  /** Records a received chunk. `continuesFrame` is whether the previous one ended in a frame. */
+  onChunk(bytes: number, continuesFrame: boolean): void {
+    if (!continuesFrame) this.#sample = null;
+    else if (this.#sample === null) this.#sample = startSample(this.clock.nowMs());
+    else this.#extend(this.#sample, bytes);
   }
 
   #extend(sample: Sample, bytes: number): void {

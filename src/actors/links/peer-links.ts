@@ -116,6 +116,7 @@ export class PeerLinks implements Transport {
     return [...this.dialled.values()].map((link) => ({
       ...link.status(),
       hasInbound: this.inbound.has(link.peer.id),
+      inboundBytesPerSecond: this.inbound.get(link.peer.id)?.bandwidth.narrowBytesPerSecond ?? null,
       apiAddress: this.hellos.get(link.peer.id)?.apiAddress ?? null,
     }));
   }

@@ -107,8 +107,8 @@ function explainSilence(link: LinkStatus | null): string {
   }
   if (link.state === "open") {
     return (
-      "its connection is open, so its process is stopped, or it follows a leader that this node " +
-      "does not hear"
+      "its connection is open, so its process is stopped, its disk or the link is slow, or it " +
+      "follows a leader that this node does not hear"
     );
   }
   const reason = link.reason ?? UNOPENED_LINK_REASONS[link.state];

@@ -11,11 +11,12 @@ function metering() {
   const meter = new BandwidthMeter(clock);
   /** Receives one frame, with these waits between its chunks. Returns the reported bandwidth. */
   const receive = (chunkBytes: number, waitsMs: readonly number[]) => {
+    meter.onChunk(chunkBytes, false);
     for (const waitMs of waitsMs) {
       meter.onChunk(chunkBytes, true);
       clock.advance(waitMs);
     }
-    meter.onChunk(chunkBytes, false);
+    meter.onChunk(chunkBytes, true);
     return meter.narrowBytesPerSecond;
   };
   return { clock, meter, receive };

@@ -26,6 +26,9 @@ describe("two nodes", () => {
         hasInbound: true,
         refusal: null,
         roundTrips: expect.any(Histogram),
+        roundTripMs: null,
+        inboundBytesPerSecond: null,
+        outboundBytesPerSecond: null,
         apiAddress: "127.0.0.1:8082",
       },
     ]);

@@ -53,3 +53,22 @@ test.each([
   const { followers } = explain(evidence(diagnostics, { stalledForMs: () => 1_500 }));
   expect(followers[0]?.code).toBe(code);
 });
+
+test.each([
+  [{ latencyMs: 500, bytesPerMs: 1e6 }, /^round trips to node \d are slow: they take 1 s$/],
+  [
+    { latencyMs: 1, bytesPerMs: 125 },
+    /^the link (to|from) node \d is slow: it carries (1|1.1|0.9\d) Mbit/,
+  ],
+  [{ latencyMs: 20, bytesPerMs: 12_500 }, /^all is well/],
+])("every node measures links with %j", (speed, summary) => {
+  const timing = { electionTimeoutMs: 500, heartbeatIntervalMs: 100 };
+  const cluster = new WatchedCluster({ seed: 1, nodes: 3, streams: true, timing });
+  const { sim } = cluster;
+  const on = sim.leader();
+  sim.cluster.network.speedOf = () => speed;
+  sim.run(10_000);
+  sim.set("key", "x".repeat(200_000), { on, timeoutMs: 30_000 }).wait();
+  sim.run(4_000);
+  for (const node of sim.nodes) expect(cluster.why(node).summary).toMatch(summary);
+});
