@@ -25,6 +25,8 @@ const RELEASED = "30e57bf";
 const WITH_LEASES = "4782e54";
 /** The first release with TTLs and sessions. */
 const WITH_TTLS = "1af1e7d";
+/** The last release whose elections and links do not adapt to slow hardware. */
+const WITH_FIXED_TIMERS = "4238fe7";
 const canRun = hasVersion(RELEASED);
 
 const WORKERS = 12;
@@ -37,14 +39,16 @@ const LOAD_BETWEEN_MS = 1_500;
 let version = "";
 let versionWithLeases = "";
 let versionWithTtls = "";
+let versionWithFixedTimers = "";
 beforeAll(() => {
   if (!canRun) return;
   version = checkOutVersion(RELEASED);
   versionWithLeases = checkOutVersion(WITH_LEASES);
   versionWithTtls = checkOutVersion(WITH_TTLS);
+  versionWithFixedTimers = checkOutVersion(WITH_FIXED_TIMERS);
 });
 afterAll(() => {
-  for (const folder of [version, versionWithLeases, versionWithTtls]) {
+  for (const folder of [version, versionWithLeases, versionWithTtls, versionWithFixedTimers]) {
     rmSync(folder, { recursive: true, force: true });
   }
 });
@@ -312,7 +316,7 @@ async function whileCoordinating(cluster: Cluster, scenario: () => Promise<void>
   const [watched] = await Promise.all([watch(), run()]);
   expect(turns).toBeGreaterThan(0);
   expect(watched).toEqual(Array.from({ length: turns }, (_, at) => at + 1));
-  expect(lease.signal.aborted).toBe(false);
+  expect(lease.signal.reason).toBeUndefined();
   expect(await client.get("leased")).toMatchObject({ lease: lease.id });
   await lease.end();
 }
@@ -459,6 +463,33 @@ test.skipIf(!canRun)(`a cluster of ${WITH_TTLS} is upgraded without a failed cal
 
 test.skipIf(!canRun)(`nodes of ${WITH_TTLS} and of this version exchange snapshots`, () =>
   withCluster({ flags, version: versionWithTtls }, exchangeSnapshots),
+);
+
+test.skipIf(!canRun)(`a cluster mixed with ${WITH_FIXED_TIMERS} fails over and is upgraded`, () =>
+  withCluster({ flags, version: versionWithFixedTimers }, async (cluster) => {
+    const upgrade = async () => {
+      // Node 3 is old and node 1 is new, so two old, two new and a mixed pair each elect a leader.
+      for (const upgraded of [1, 2]) {
+        await restartAs(cluster, upgraded);
+        for (const leader of [1, 3]) {
+          await leadFor(cluster, leader);
+          await cluster.failOver();
+        }
+        await expectEqualHashes(cluster);
+      }
+      await restartAs(cluster, 2, versionWithFixedTimers);
+      for (const id of [2, 3]) await restartAs(cluster, id);
+      await leadFor(cluster, 3);
+    };
+    await whileServing(cluster, () => whileCoordinating(cluster, upgrade));
+    await cluster.caughtUp();
+    await sameContents(cluster);
+    await expectEqualHashes(cluster);
+  }),
+);
+
+test.skipIf(!canRun)(`nodes of ${WITH_FIXED_TIMERS} and of this version exchange snapshots`, () =>
+  withCluster({ flags, version: versionWithFixedTimers }, exchangeSnapshots),
 );
 
 test.skipIf(!canRun)("a lock request that is retried on the other version keeps its place", () =>
