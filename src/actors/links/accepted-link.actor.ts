@@ -119,14 +119,15 @@ export class AcceptedLink implements FrameHandlers {
     if (!this.stream.isWithinFrame) this.unreportedSinceMs = nowMs;
     if (nowMs - this.unreportedSinceMs >= limits.backlogReportMs) {
       this.unreportedSinceMs = nowMs;
-      this.sendPong();
+      this.sendPong({ reportsBacklog: true });
       this.handlers.onBytesArrived(this.peer);
     } else if (nowMs - this.respondedMs > 2 * limits.connection.pingIntervalMs) this.sendPong();
   }
 
-  private sendPong(): void {
+  private sendPong({ reportsBacklog = false } = {}): void {
     this.respondedMs = this.environment.clock.nowMs();
-    this.stream.send("pong", encodePong(this.bandwidth.narrowBytesPerSecond));
+    const bytesPerSecond = this.bandwidth.narrowBytesPerSecond;
+    this.stream.send("pong", encodePong({ bytesPerSecond, reportsBacklog }));
   }
 
   private onHandshakeFrame(type: FrameType, body: Uint8Array): void {

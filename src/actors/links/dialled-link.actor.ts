@@ -6,7 +6,7 @@ import { Histogram } from "../../base/histogram";
 import { MalformedError } from "../../codec/byte-reader";
 import { type FrameType, frameBytesAtLevel } from "../../codec/frames";
 import { decodeHello, decodeRefusal, encodeHello } from "../../codec/hello";
-import { decodePong } from "../../codec/pong";
+import { decodePong, type Pong } from "../../codec/pong";
 import { type ConnectionEffect, connectionMachine } from "../../machines/links/connection.machine";
 import type { Hello, Refusal } from "../../model/messages";
 import { hostMachine, type MachineHost } from "../runtime/machine-host";
@@ -43,9 +43,6 @@ export class DialledLink implements FrameHandlers {
   private aliveMs: number | null = null;
   /** When the last ping was sent. Only one is unanswered at a time. */
   private pingedMs = 0;
-  private pongsSincePing = 0;
-  /** Whether the peer was reporting a backlog when the last ping was sent. */
-  private isPingQueued = false;
   private readonly roundTrips = new Histogram();
   private readonly recentRoundTrips = new RecentRoundTrips();
   /** The low bandwidth that the last pong reported. */
@@ -122,8 +119,7 @@ export class DialledLink implements FrameHandlers {
         this.machine.send({ type: "greeting.refused", refusal: decodeRefusal(body), by: "peer" });
         break;
       case "pong":
-        this.outboundBytesPerSecond = decodePong(body);
-        this.onPong();
+        this.onPong(decodePong(body));
         break;
       default:
         throw new MalformedError("link", `a ${type} frame on an outgoing connection`);
@@ -150,13 +146,13 @@ export class DialledLink implements FrameHandlers {
   }
 
   /** A pong that answers a ping shows only that the process runs, so it is not reported. */
-  private onPong(): void {
-    const isAnswer = this.machine.snapshot().matches({ open: "asked" }) && !this.isPingQueued;
+  private onPong({ bytesPerSecond, reportsBacklog }: Pong): void {
+    const isAnswer = this.machine.snapshot().matches({ open: "asked" }) && !reportsBacklog;
     if (isAnswer) this.recordRoundTrip();
-    this.pongsSincePing++;
+    this.outboundBytesPerSecond = bytesPerSecond;
     this.recordActivity();
     this.machine.send({ type: "pong.received" });
-    if (!isAnswer && this.open) this.handlers.onBytesArrived();
+    if (reportsBacklog && this.open) this.handlers.onBytesArrived();
   }
 
   private recordRoundTrip(): void {
@@ -198,9 +194,6 @@ export class DialledLink implements FrameHandlers {
         break;
       case "sendPing":
         this.pingedMs = this.environment.clock.nowMs();
-        // A long round trip alone causes two pongs: one for the late ping, and its answer.
-        this.isPingQueued = this.pongsSincePing > 2;
-        this.pongsSincePing = 0;
         this.stream?.send("ping");
         break;
       case "reportOpen":
