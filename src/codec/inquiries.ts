@@ -4,6 +4,7 @@ import type { ClusterId, Configuration, DiskId, LogIndex, NodeId } from "../mode
 import type { Field } from "./byte-writer";
 import { configurationField, readConfiguration } from "./configurations";
 import {
+  appended,
   boolean,
   checked,
   type FieldType,
@@ -56,6 +57,7 @@ const replyType = oneOf<InquiryReply>({
     founders: configuration,
     committed: configuration,
     committedIndex: integer<LogIndex>(),
+    mayVote: appended(boolean, undefined),
   },
   failed: { reason: truncatedText(LONG_TEXT_MAX) },
 });

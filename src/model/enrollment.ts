@@ -72,6 +72,8 @@ export interface MemberState {
   /** The latest committed configuration, without its removed members, and its index. */
   readonly committed: Configuration;
   readonly committedIndex: LogIndex;
+  /** False while it lacks entries that it has acknowledged. Releases up to 0.4.0 omit it. */
+  readonly mayVote?: boolean;
 }
 
 /** Also stands for a peer that did not answer. */

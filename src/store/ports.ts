@@ -131,6 +131,8 @@ export interface Recovered {
   readonly lostUpTo: LogIndex | null;
   /** A message to log if an unacknowledged tail was trimmed. */
   readonly trimmed: string | null;
+  /** A message to log if the log has damage that the snapshot covers. */
+  readonly skipped: string | null;
   /** A message to log for each unusable snapshot. */
   readonly damagedSnapshots: readonly string[];
   /** The reason if the state and the log were discarded at this start. */

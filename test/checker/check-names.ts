@@ -147,6 +147,7 @@ export const UPGRADE_FINISHES = "the upgrade finishes";
 // Liveness of membership and recovery
 /** Violated by a named node that does not become a voter. */
 export const ENROLLMENT = "listed nodes become the voters";
+export const REVISIONS_RISE = "revisions rise across a recovery";
 export const DISKS_BOUND = "disks are bound";
 export const LEARNERS_PROMOTED = "learners are promoted";
 export const ADDRESSES_UPDATED = "addresses are updated";

@@ -3,13 +3,11 @@
  * the invariants of one log do not apply. Instead, the sides must stay apart and report each other.
  */
 import { drainMicrotasks } from "bun:jsc";
-import { diskId } from "../../src/model/types";
-import { applyRecovery, planRecovery } from "../../src/program/recovery/recover";
-import { tinyStore } from "../../src/simulation/cluster/cluster";
+import { planRecovery } from "../../src/program/recovery/recover";
 import { type Simulation, simulate } from "../../src/simulation/cluster/simulation";
 import type { SimulatedNode } from "../../src/simulation/node/node";
 import { SimulatedProcess } from "../../src/simulation/runtime/simulated-process";
-import { openStore } from "../../src/store/directory/open-store";
+import { Survivor } from "../../src/store/directory/survivor";
 import { inspect } from "../support/inspect";
 import {
   HISTORIES_APART,
@@ -26,32 +24,14 @@ const SETTLE_MS = 30_000;
 export function recoverNode(sim: Simulation, node: SimulatedNode): void {
   const clock = sim.cluster.clock.clockOf(new SimulatedProcess(() => {}), () => 0);
   const directory = node.disk.mount(clock);
-  let onDurable = () => {};
-  let isDone = false;
-  const opened = openStore(directory, {
-    ...{ nodeId: node.id, clusterId: null, founders: null, limits: tinyStore },
-    generateDiskId: () => diskId("unused"),
-    onDurable: () => onDurable(),
-    onFatal: (error) => {
-      throw error;
-    },
-  });
-  applyRecovery(planRecovery(opened, null, `${node.host}`.repeat(12)), opened, {
-    directory,
-    wallMs: 1,
-    whenDurable: (then) => {
-      onDurable = then;
-    },
-    done: () => {
-      isDone = true;
-    },
-  });
-  sim.until(() => isDone);
+  const survivor = new Survivor(directory);
+  const randomHex = `${node.host}`.repeat(12);
+  survivor.begin(planRecovery(survivor, null, { randomHex, wallMs: node.wallMs }));
   node.disk.kill();
 }
 
 /** A simulation with a key for each side, which only that side may ever have. */
-class Fork {
+export class Fork {
   readonly sim: Simulation;
   readonly old: SimulatedNode[];
   readonly recovered: SimulatedNode[];

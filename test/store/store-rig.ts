@@ -109,9 +109,9 @@ export class StoreRig extends CrashRig {
 
   /** All records of the log, read back. */
   records({ store }: OpenedStore): Uint8Array[] {
-    if (store.lastIndex === 0) return [];
+    if (store.lastIndex === store.baseIndex) return [];
     return store
-      .read(logIndex(1), store.lastIndex, Number.POSITIVE_INFINITY)
+      .read(logIndex(store.baseIndex + 1), store.lastIndex, Number.POSITIVE_INFINITY)
       .map((entry) => entry.record.slice());
   }
 

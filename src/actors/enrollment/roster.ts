@@ -112,6 +112,8 @@ export class Roster implements Module {
     const { log, snapshot } = host.context;
     const initialIndex = projection.isRestoring ? snapshot?.lastIndex : 0;
     if (log.lastIndex !== initialIndex) return null;
+    // The snapshot of a recovery has replaced the founders.
+    if (configurationAt(host.context, log.lastIndex).index > 0) return null;
     const isFounder = identity.founders.voters.some(({ diskId }) => diskId === identity.diskId);
     return isFounder ? identity.founders : null;
   }
@@ -128,6 +130,7 @@ export class Roster implements Module {
       founders: identity.founders,
       committed: { ...configuration, removed: [] },
       committedIndex: index,
+      mayVote: host.context.lostEntries === null,
     };
   }
 

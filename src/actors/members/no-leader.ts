@@ -28,7 +28,7 @@ export function explainNoLeader(node: LeaderlessNode): string {
     const advice =
       quorum.voters === 1
         ? "; no other voter has them, so restore a backup, or stop it and run `balsa recover`"
-        : "";
+        : "; if no majority can vote, stop all nodes and run `balsa recover` on one";
     return (
       "this node has no contact with one and cannot vote: its log ends before index " +
       `${context.lostEntries.upTo}, up to which it may have acknowledged entries${advice}`

@@ -11,6 +11,7 @@ export function logStartup(logger: Logger, identity: Identity, recovered: Recove
     entries,
     lostUpTo,
     hardState,
+    skipped,
     snapshot,
     trimmed,
   } = recovered;
@@ -20,10 +21,12 @@ export function logStartup(logger: Logger, identity: Identity, recovered: Recove
     });
   }
   for (const damage of damagedSnapshots) logger("warn", damage);
+  if (skipped !== null) logger("warn", skipped);
   if (trimmed !== null) logger("warn", trimmed);
   if (lostUpTo !== null) {
     const message = "the log lacks acknowledged entries; this node cannot vote until it catches up";
-    logger("warn", message, { upTo: lostUpTo });
+    const next = "if no majority can vote, stop all nodes and run `balsa recover` on one";
+    logger("warn", message, { upTo: lostUpTo, next });
   }
   logger("info", "starting", {
     cluster: identity.clusterId,

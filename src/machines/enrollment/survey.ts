@@ -38,6 +38,8 @@ export interface Damage {
   /** The ID of the damaged directory, if its identity is readable. */
   readonly diskId?: DiskId | undefined;
   readonly cause: string;
+  /** What the operator can do if no node has intact data. */
+  readonly lastResort: string;
   /** Whether the data is readable, but a peer has seen a later state of this node. */
   readonly isOutdated: boolean;
 }
@@ -222,7 +224,7 @@ function describeSurvey(survey: Survey, applicant: Applicant): string {
     const lastResort = applicant.damage.isOutdated
       ? "if none is left, stop any copies of these nodes, and run `balsa recover` on the node " +
         "with the latest log"
-      : "if no node has intact data, restore a backup";
+      : `if no node has intact data, ${applicant.damage.lastResort}`;
     return `it keeps its files until a healthy majority admits it again; ${lastResort}${listed}`;
   }
   if (formerCluster === null && pinnedCluster !== null) {

@@ -334,7 +334,6 @@ async function runRecovery(command: RecoverCommand): Promise<number> {
     wallMs: bunClock.wallMs(),
     randomHex: randomBytes(8).toString("hex"),
     print: (line) => process.stdout.write(`${line}\n`),
-    onFatal: exitWith,
   });
   return isDone ? 0 : EXIT_STARTUP;
 }

@@ -19,15 +19,20 @@ const TIMEOUT_MS = 3_000;
 export type Probe = (from: ListedPeer, to: ListedPeer) => Promise<InquiryReply | null>;
 
 /** What the survivor's data says about its cluster. */
-export interface Survivor {
+export interface SurvivorView {
   readonly self: Member;
+  /** False if its data is damaged or incomplete. */
+  readonly mayVote: boolean;
   readonly clusterId: ClusterId;
   readonly configuration: Configuration;
 }
 
 /** Returns a warning if the cluster may still have a quorum, and null if it has lost it. */
-export async function checkLiveMembers(survivor: Survivor, probe: Probe): Promise<string | null> {
-  const { clusterId, configuration, self } = survivor;
+export async function checkLiveMembers(
+  survivor: SurvivorView,
+  probe: Probe,
+): Promise<string | null> {
+  const { clusterId, configuration, mayVote, self } = survivor;
   const others = membersOf(configuration).filter(({ id }) => id !== self.id);
   const replies = await Promise.all(
     others.map(async (member) => ({ member, reply: await probe(peerOf(self), peerOf(member)) })),
@@ -48,20 +53,21 @@ export async function checkLiveMembers(survivor: Survivor, probe: Probe): Promis
     );
   }
   const votes = ({ id }: Member) => configuration.voters.some((voter) => voter.id === id);
+  const ownVotes = mayVote && votes(self) ? 1 : 0;
   const isMajority = (members: readonly Member[]) =>
-    members.length > 0 &&
-    [self, ...members].filter(votes).length >= majority(configuration.voters.length);
+    members.length > 0 && ownVotes + members.length >= majority(configuration.voters.length);
   // Another node may have taken a voter's address.
   const voters = running
     .filter(({ reply }) => isSameCluster(reply.clusterId, clusterId))
+    .filter(({ reply }) => reply.mayVote !== false)
     .filter(({ member, reply }) => votes(member) && reply.nodeId === member.id)
     .filter(({ member, reply }) => reply.diskId === (member.diskId ?? reply.diskId))
     .map(({ member }) => member);
   if (isMajority(voters)) {
-    return (
-      `this node and the running ${formatList(voters.map(label))} are a majority, so no ` +
-      "recovery is needed: start this node as usual"
-    );
+    const others = `the running ${formatList(voters.map(label))}`;
+    return ownVotes > 0
+      ? `this node and ${others} are a majority, so no recovery is needed: start this node as usual`
+      : `${others} are a majority, so no recovery is needed: start this node, or replace it`;
   }
   const unknown = replies.flatMap(({ member, reply }) =>
     reply?.kind === "failed" && votes(member) ? { member, reason: reply.reason } : [],

@@ -13,7 +13,7 @@ import { Segment } from "../log/segment";
 import { removeSegments } from "../log/segment-list";
 import type { FileSystem } from "../ports";
 import { keepOnly } from "../snapshots/snapshot-file";
-import { encodePreamble, REPLACE_THIS_NODE, readRecordFile, replaceFile } from "./data-files";
+import { adviceForDamage, encodePreamble, readRecordFile, replaceFile } from "./data-files";
 import type { HardStateFile } from "./hard-state";
 
 const FORMAT = { magic: "BALSADST", version: 1 } as const;
@@ -49,7 +49,7 @@ export function readCorruptionMarker(fileSystem: FileSystem): CorruptionMarker |
     const message = `${path}: ${error.message}; this file marks the node's state as corrupt`;
     throw new FatalError("hard_state_corrupted", message, {
       file: path,
-      nextStep: REPLACE_THIS_NODE,
+      nextStep: adviceForDamage(path),
     });
   }
 }

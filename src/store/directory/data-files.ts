@@ -146,9 +146,24 @@ export function writeFailed(path: string, cause: unknown): FatalError {
 
 /** The next step after corruption that a restart cannot repair. */
 export const REPLACE_THIS_NODE =
-  "keep this data directory for analysis, remove the node from the cluster and add a new one " +
-  "under a new id: the other nodes have all acknowledged writes. A node with --peers replaces " +
-  "itself if it starts with an empty directory";
+  "keep this data directory for analysis. If the other nodes have a leader, remove the node from " +
+  "the cluster and add a new one under a new id; a node with --peers replaces itself if it " +
+  "starts with an empty directory";
+
+export const RESTORE_A_BACKUP =
+  "start all nodes with `balsa restore BACKUP` and empty directories, which loses the writes " +
+  "after that backup";
+
+/** Names the command that previews a recovery of the directory that contains the file `path`. */
+export function adviceToRecover(path: string): string {
+  const directory = path.slice(0, path.lastIndexOf("/") + 1) || ".";
+  const word = /^[\w./-]+$/.test(directory) ? directory : `'${directory.replaceAll("'", "'\\''")}'`;
+  return `stop all nodes, and compare what \`balsa recover --data ${word}\` can save on each`;
+}
+
+/** The next step if the log, the hard state or the snapshot at `path` is beyond repair. */
+export const adviceForDamage = (path: string): string =>
+  `${REPLACE_THIS_NODE}. If no majority is intact, ${adviceToRecover(path)}`;
 
 const FIX_PERMISSIONS = "give the node's user read and write permission";
 const USE_DIRECTORY = "pass a directory to --data, not a file";

@@ -13,10 +13,10 @@ import { FatalError } from "../../model/errors";
 import type { HardState } from "../../model/types";
 import { type File, type FileSystem, NoSpaceError, type SyncListener } from "../ports";
 import {
+  adviceForDamage,
   encodePreamble,
   hasPreamble,
   PREAMBLE_BYTES,
-  REPLACE_THIS_NODE,
   replaceFile,
   syncFailed,
   writeFailed,
@@ -75,12 +75,12 @@ export class HardStateFile {
     this.#next = slot;
   }
 
-  /** Durably creates the file for a node that has never voted. */
-  static create(fileSystem: FileSystem): void {
+  /** Atomically creates or replaces the file, by default for a node that has never voted. */
+  static create(fileSystem: FileSystem, slot: Slot = initialSlot): void {
     const bytes = new Uint8Array(FILE_BYTES);
     bytes.set(encodePreamble(FORMAT));
-    bytes.set(encodeSlot(initialSlot), slotOffset(0));
-    bytes.set(encodeSlot(initialSlot), slotOffset(1));
+    bytes.set(encodeSlot(slot), slotOffset(0));
+    bytes.set(encodeSlot(slot), slotOffset(1));
     replaceFile(fileSystem, HARD_STATE_FILE, [bytes]);
   }
 
@@ -320,7 +320,7 @@ function unreadable(path: string, reason: string): FatalError {
     `${path}: ${reason}; the node may have lost its vote`,
     {
       file: path,
-      nextStep: REPLACE_THIS_NODE,
+      nextStep: adviceForDamage(path),
     },
   );
 }

@@ -20,6 +20,7 @@ import type { FileSystem, Identity } from "../ports";
 import {
   encodePreamble,
   REPLACE_THIS_NODE,
+  RESTORE_A_BACKUP,
   readRecordFile,
   recordPayload,
   replaceFile,
@@ -154,6 +155,8 @@ function decodeIdentity(payload: Uint8Array): StoredIdentity {
 function corruptionError(path: string, reason: string): FatalError {
   return new FatalError("identity_corrupted", `${path}: ${reason}`, {
     file: path,
-    nextStep: REPLACE_THIS_NODE,
+    nextStep:
+      `${REPLACE_THIS_NODE}. Otherwise, run \`balsa recover\` on a node whose identity is ` +
+      `intact, or ${RESTORE_A_BACKUP}`,
   });
 }

@@ -59,8 +59,6 @@ export interface StoreOptions extends ClaimedIdentity {
   readonly peerPort?: PeerAddresses;
   /** A backup to restore on the first start. */
   readonly restoreFrom?: RestoreSource | null;
-  /** Keeps a state marked as corrupt, for disaster recovery; see `corruption-marker.ts`. */
-  readonly keepsCorruptState?: boolean;
   /** Returns the address of the peer port. If it has changed, the identity records that. */
   readonly resolveListenAddress?: (identity: Identity, recovered: Recovered) => Address;
   /** Creates an empty store, at startup and for each received snapshot. */
@@ -132,7 +130,7 @@ function openLocked(fileSystem: FileSystem, options: StoreOptions): OpenedStore 
   const dropReserve = () => Reserve.drop(fileSystem);
   // Sync the mark first, so that recovery decides the same after a power failure.
   withReserve(dropReserve, () => hardState.syncMark());
-  const discarded = options.keepsCorruptState ? null : discardCorruptState(fileSystem, hardState);
+  const discarded = discardCorruptState(fileSystem, hardState);
   const makeProjection = options.makeProjection ?? (() => new KvProjection());
   const { clusterId } = stored;
   const { snapshotsKept } = limits;
@@ -194,7 +192,7 @@ function toRecovered(
   discarded: CorruptionMarker | null,
 ): Recovered {
   const { damages, snapshot } = found;
-  const { log, trimmed } = found.log;
+  const { log, skipped, trimmed } = found.log;
   return {
     hardState: slot.hardState,
     snapshot,
@@ -203,6 +201,7 @@ function toRecovered(
     commitIndex: log.commitIndex,
     lostUpTo: slot.lostUpTo,
     trimmed,
+    skipped,
     damagedSnapshots: damages.map(({ line }) => line),
     discarded: discarded?.reason ?? null,
   };
@@ -300,7 +299,8 @@ function computeLostUpTo(
   return upTo > log.lastIndex ? logIndex(upTo) : null;
 }
 
-function toTypedError(error: unknown, fileSystem: FileSystem): unknown {
+/** Gives an I/O error a code and a next step. */
+export function toTypedError(error: unknown, fileSystem: FileSystem): unknown {
   const isTyped =
     error instanceof StartupError || error instanceof FatalError || error instanceof AssertionError;
   if (isTyped) return error;

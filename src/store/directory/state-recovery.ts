@@ -16,7 +16,7 @@ import {
   readInfo,
 } from "../snapshots/snapshot-file";
 import { loadSnapshot } from "../snapshots/snapshot-loader";
-import { REPLACE_THIS_NODE } from "./data-files";
+import { adviceForDamage } from "./data-files";
 import type { DurableMark } from "./hard-state-slot";
 
 export interface StateRecoveryOptions {
@@ -42,7 +42,7 @@ export interface RecoveredState {
 }
 
 /** An unusable snapshot file and the reason. */
-interface DamagedSnapshot {
+export interface DamagedSnapshot {
   readonly name: string;
   /** Taken from the file name. */
   readonly lastIndex: LogIndex;
@@ -61,7 +61,7 @@ export function recoverState(
 ): RecoveredState {
   const damages: DamagedSnapshot[] = [];
   const found = findSnapshots(fileSystem);
-  const usable = findUsable(fileSystem, found, options, damages);
+  const usable = findUsable(fileSystem, options, damages);
   const log = recoverLog(fileSystem, options.mark, usable?.snapshot.info ?? null);
   const older = olderThan(usable, found)
     .slice(0, options.snapshotsKept - 1)
@@ -93,25 +93,37 @@ export function cleanUpSnapshots(
 /** Loads the newest intact snapshot that connects to the log. Returns null if there is none. */
 function findUsable(
   fileSystem: FileSystem,
-  found: readonly FoundSnapshot[],
   options: StateRecoveryOptions,
   damages: DamagedSnapshot[],
 ): UsableSnapshot | null {
   const neededIndex = requiredSnapshotIndex(fileSystem);
-  for (const snapshot of found) {
+  const usable = loadNewestIntact(fileSystem, options, damages, neededIndex);
+  if (usable === null && neededIndex > 0 && damages.length > 0)
+    throw corruptionError(fileSystem, damages, neededIndex);
+  return usable;
+}
+
+type LoadOptions = Pick<StateRecoveryOptions, "clusterId" | "makeProjection">;
+
+/** Loads the newest intact snapshot that reaches `neededIndex`. Adds newer ones to `damages`. */
+export function loadNewestIntact(
+  fileSystem: FileSystem,
+  options: LoadOptions,
+  damages: DamagedSnapshot[],
+  neededIndex = 0,
+): UsableSnapshot | null {
+  for (const snapshot of findSnapshots(fileSystem)) {
     if (snapshot.lastIndex < neededIndex) break;
     const usable = load(fileSystem, snapshot, options, damages);
     if (usable) return usable;
   }
-  if (neededIndex > 0 && damages.length > 0)
-    throw corruptionError(fileSystem, damages, neededIndex);
   return null;
 }
 
 function load(
   fileSystem: FileSystem,
   found: FoundSnapshot,
-  { clusterId, makeProjection }: StateRecoveryOptions,
+  { clusterId, makeProjection }: LoadOptions,
   damages: DamagedSnapshot[],
 ): UsableSnapshot | null {
   const { lastIndex, lastTerm, name } = found;
@@ -164,5 +176,5 @@ function corruptionError(
     `${lines}; the log starts after entry ${neededIndex}, and no other snapshot reaches ` +
     "that far";
   const file = fileSystem.describe(damages[0]?.name ?? "");
-  return new FatalError("snapshot_corrupted", message, { file, nextStep: REPLACE_THIS_NODE });
+  return new FatalError("snapshot_corrupted", message, { file, nextStep: adviceForDamage(file) });
 }

@@ -118,15 +118,25 @@ export class KvProjection implements KvReader {
     state.clearCachedResults();
     // Alarms concern the members of the old cluster.
     state.setAlarms([]);
-    state.lastIndex = at.index;
-    state.lastTerm = at.term;
-    state.currentRevision = at.revision ?? state.currentRevision;
     if (at.clusterId !== undefined) {
       state.raiseLevel(CLUSTER_ID_LEVEL);
       state.clusterId = at.clusterId;
     }
+    this.skipTo(at);
+  }
+
+  /** Moves ahead of writes that a restore or a recovery has lost. */
+  skipTo(at: {
+    readonly index: LogIndex;
+    readonly term: Term;
+    readonly revision: Revision | null;
+  }): void {
+    const state = this.state;
+    state.lastIndex = at.index;
+    state.lastTerm = at.term;
     if (at.revision === null) return;
-    // The history lacks the old cluster's writes after the backup, so it must not be served.
+    state.currentRevision = at.revision;
+    // The history lacks the lost writes, so it must not be served.
     state.beginHistory();
     while (state.hasHistoryToFree) state.freeCompacted(0, true);
   }

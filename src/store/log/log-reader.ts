@@ -5,7 +5,6 @@ import { RECORD_HEADER_BYTES } from "../../codec/byte-writer";
 import { decodeEntryAt } from "../../codec/entries";
 import { FatalError } from "../../model/errors";
 import { type IndexRange, indexPlus, type LogEntry } from "../../model/types";
-import { REPLACE_THIS_NODE } from "../directory/data-files";
 import type { Position, Positions } from "./positions";
 import type { SegmentList } from "./segment-list";
 
@@ -77,7 +76,12 @@ export class LogReader {
     return new FatalError(
       "log_corrupted",
       `${file}: the record at byte ${position.offset} is damaged, but was intact when written`,
-      { file, offset: position.offset, nextStep: REPLACE_THIS_NODE },
+      {
+        file,
+        offset: position.offset,
+        nextStep:
+          "check the disk, then start the node again: it skips damage that a snapshot covers",
+      },
     );
   }
 }

@@ -7,7 +7,8 @@
  * ones may be a harmless torn write. A bad record that was acknowledged is data loss. Recovery
  * distinguishes them by the highest durable mark in any batch header or in the hard state file:
  *
- * - Corruption at or below the mark stops the node with `log_corrupted`.
+ * - Corruption at or below the mark stops the node with `log_corrupted`, unless the snapshot
+ *   covers it; see `log-replay.ts`.
  * - Corruption above the mark is trimmed from the first bad record on, and logged.
  * - An intact log that ends below the mark sets `lostUpTo`. The node then neither votes nor
  *   counts toward a quorum until it has caught up.
@@ -18,21 +19,21 @@
  * - A log that ends before the snapshot or conflicts with it is reset to the snapshot.
  */
 
-import { ByteReader } from "../../codec/byte-reader";
 import { FatalError } from "../../model/errors";
 import { indexPlus, type LogIndex, logIndex } from "../../model/types";
-import { REPLACE_THIS_NODE, syncFailed } from "../directory/data-files";
+import { adviceForDamage, syncFailed } from "../directory/data-files";
 import type { DurableMark } from "../directory/hard-state-slot";
 import { type FileSystem, NoSpaceError } from "../ports";
-import { ReplayedLog, type ScanEnd, type SnapshotEnd, scanSegment } from "./replayed-log";
+import { describeDamage, LogReplay, type ReplayEnd } from "./log-replay";
+import type { ReplayedLog, SnapshotEnd } from "./replayed-log";
 import type { Segment } from "./segment";
-import { findBatchHeaders } from "./segment-format";
 import { type FoundSegments, removeSegments, SegmentList } from "./segment-list";
 
 export interface RecoveredLog {
   readonly log: ReplayedLog;
   readonly segments: SegmentList;
   readonly trimmed: string | null;
+  readonly skipped: string | null;
   readonly lostUpTo: LogIndex | null;
 }
 
@@ -42,9 +43,9 @@ export interface RecoveredLog {
  */
 export function requiredSnapshotIndex(fileSystem: FileSystem): LogIndex {
   const { segmentList, obsolete } = SegmentList.open(fileSystem, Number.POSITIVE_INFINITY);
-  const heads = segmentList.segments
-    .filter(({ hasHead }) => hasHead)
-    .map(({ head }) => head.previousIndex);
+  const heads = segmentList.segments.map((segment) =>
+    segment.hasHead ? segment.head.previousIndex : segment.namedIndex,
+  );
   closeAll(segmentList, obsolete);
   return logIndex(heads.length > 0 ? Math.min(...heads) : 0);
 }
@@ -83,11 +84,19 @@ function recoverSegments(
   snapshot: SnapshotEnd | null,
 ): RecoveredLog {
   checkConnected(segmentList, snapshot);
-  const log = new ReplayedLog();
-  const end = replay(segmentList, log);
-  const durableBatch = Math.max(mark.batch, log.durableBatch);
-  const isDamaged = end !== null && end.stopReason !== "eof";
-  const trimmed = isDamaged ? repairTail({ segmentList, log, damage: end, durableBatch }) : null;
+  const replay = new LogReplay(segmentList.segments, mark, snapshot);
+  const { durableBatch, end, log, skipped } = replay;
+  const corruption = replay.findCorruption();
+  if (corruption !== null) throw corruptionError(log, corruption);
+  if (snapshot !== null && replay.isSuperseded) {
+    // The snapshot's name may not be durable yet.
+    fileSystem.syncDirectory();
+    log.lastBatch = mark.batch;
+    resetToSnapshot(segmentList, log, snapshot, false);
+    removeSegments(fileSystem, obsolete);
+    return { log, segments: segmentList, trimmed: null, skipped, lostUpTo: null };
+  }
+  const trimmed = end === null || end.stopReason === "eof" ? null : trimTail(segmentList, log, end);
   if (log.incomplete) end?.segment.closeBatch(log.incomplete);
   const lostUpTo = findLostUpTo(log, mark, snapshot);
   makeDurable(fileSystem, segmentList, log, durableBatch);
@@ -95,19 +104,7 @@ function recoverSegments(
   removeSegments(fileSystem, obsolete);
   if (snapshot === null || log.continues(snapshot)) log.endReplay(snapshot);
   else resetToSnapshot(segmentList, log, snapshot, lostUpTo !== null);
-  return { log, segments: segmentList, trimmed, lostUpTo };
-}
-
-/** Replays the segments in order. Returns null if there are none. */
-function replay(segmentList: SegmentList, log: ReplayedLog): ReplayEnd | null {
-  let end: ReplayEnd | null = null;
-  for (const segment of segmentList.segments) {
-    const bytes = segment.readAll();
-    end = { ...scanSegment(segment, bytes, log), segment, bytes };
-    segment.end = end.offset;
-    if (end.stopReason !== "eof") return end;
-  }
-  return end;
+  return { log, segments: segmentList, trimmed, skipped, lostUpTo };
 }
 
 function checkConnected({ first }: SegmentList, snapshot: SnapshotEnd | null): void {
@@ -119,7 +116,7 @@ function checkConnected({ first }: SegmentList, snapshot: SnapshotEnd | null): v
   const message =
     `${file}: the log starts after entry ${previousIndex}, but no snapshot extends beyond ` +
     `entry ${lastIndex}; the entries in between are missing`;
-  throw new FatalError("log_corrupted", message, { file, nextStep: REPLACE_THIS_NODE });
+  throw new FatalError("log_corrupted", message, { file, nextStep: adviceForDamage(file) });
 }
 
 /**
@@ -127,7 +124,7 @@ function checkConnected({ first }: SegmentList, snapshot: SnapshotEnd | null): v
  * truncating batch was lost, the replaced entries reappear and the log may look long enough. It is
  * then trusted only once a leader has extended it past its current end.
  */
-function findLostUpTo(
+export function findLostUpTo(
   log: ReplayedLog,
   mark: DurableMark,
   snapshot: SnapshotEnd | null,
@@ -178,33 +175,10 @@ function resetToSnapshot(
   log.reset(snapshot, previousBatch);
 }
 
-/** Where the replay stopped: at the end of the last segment, or at the first bad record. */
-export interface ReplayEnd extends ScanEnd {
-  readonly segment: Segment;
-  readonly bytes: Uint8Array;
-}
-
-interface RepairInput {
-  readonly segmentList: SegmentList;
-  readonly log: ReplayedLog;
-  readonly damage: ReplayEnd;
-  /** The highest durable mark from the hard state and the records before the corruption. */
-  readonly durableBatch: number;
-}
-
-/** Trims a torn tail and returns a line to log. Throws `FatalError` `log_corrupted` otherwise. */
-export function repairTail({ segmentList, log, damage, durableBatch }: RepairInput): string | null {
+/** Trims a torn tail and returns a line to log. */
+function trimTail(segmentList: SegmentList, log: ReplayedLog, damage: ReplayEnd): string | null {
   const { path } = damage.segment;
-  const laterMark = findLaterMark(segmentList, damage);
-  const isCutShort = damage.stopReason === "truncated" && laterMark === null;
-  const isDurable = damage.batch <= Math.max(durableBatch, laterMark ?? 0);
-  if (damage.stopReason === "unexpected" || (isDurable && !isCutShort))
-    throw corruptionError(log, damage);
-
   if (damage.offset === 0) {
-    // A segment is complete before its predecessors are removed, so this is not a torn write.
-    if (segmentList.segments.length === 1 && damage.segment.sequence > 1)
-      throw corruptionError(log, damage);
     segmentList.dropLast();
     return null;
   }
@@ -216,27 +190,14 @@ export function repairTail({ segmentList, log, damage, durableBatch }: RepairInp
   );
 }
 
-/**
- * Returns the highest durable mark after the corruption, or null if there is none. A later segment
- * proves that all earlier ones are durable, because they were synced before it was created.
- */
-function findLaterMark(segmentList: SegmentList, damage: ReplayEnd): number | null {
-  if (segmentList.last !== damage.segment) return Number.POSITIVE_INFINITY;
-  let highest: number | null = null;
-  for (const header of findBatchHeaders(new ByteReader("log", damage.bytes), damage.badOffset)) {
-    highest = Math.max(highest ?? 0, header.durableBatch);
-  }
-  return highest;
-}
-
 function corruptionError(log: ReplayedLog, damage: ReplayEnd): FatalError {
   const { path } = damage.segment;
   const message =
-    `${path}: damaged at byte ${damage.badOffset} (${damage.detail}), after entry ` +
+    `${describeDamage(damage)}, after entry ` +
     `${log.lastIndex}; entries there may have been acknowledged, so they are not trimmed`;
   return new FatalError("log_corrupted", message, {
     file: path,
     offset: damage.badOffset,
-    nextStep: REPLACE_THIS_NODE,
+    nextStep: adviceForDamage(path),
   });
 }

@@ -61,7 +61,7 @@ export class ReplayedLog {
   #batchCommitIndex: LogIndex = logIndex(0);
   /** The batches of the last segment. */
   #batches: BatchLocation[] = [];
-  #segments = 0;
+  #hasBegun = false;
 
   /** The entry before the first of `entries`; see `Recovered`. */
   get base(): Recovered["base"] {
@@ -92,7 +92,8 @@ export class ReplayedLog {
   beginSegment(head: SegmentHead): string | null {
     const { previousBatch, previousIndex } = head;
     this.#batches = [];
-    if (this.#segments++ === 0) {
+    if (!this.#hasBegun) {
+      this.#hasBegun = true;
       this.lastBatch = previousBatch;
       this.#firstIndex = indexPlus(previousIndex, 1);
       return null;
@@ -101,6 +102,17 @@ export class ReplayedLog {
     if (previousBatch === this.lastBatch && previousIndex === this.lastIndex) return null;
     const expected = `batch ${previousBatch} and entry ${previousIndex}`;
     return `the segment follows ${expected}, but the previous segment ends elsewhere`;
+  }
+
+  /** Forgets the entries so far, to continue after damage that a snapshot covers. */
+  restartAt(nextIndex: LogIndex, lastBatch: number): void {
+    this.#entries = [];
+    this.#firstIndex = nextIndex;
+    this.#batches = [];
+    this.#batchCommitIndex = logIndex(0);
+    this.#hasBegun = true;
+    this.incomplete = null;
+    this.lastBatch = lastBatch;
   }
 
   /** Whether `header` is a valid next batch, without a gap in batch numbers or indexes. */
@@ -149,7 +161,9 @@ export class ReplayedLog {
   continues({ lastIndex, lastTerm }: SnapshotEnd): boolean {
     if (this.lastIndex < lastIndex) return false;
     const entry = this.#entries[lastIndex - this.#firstIndex];
-    return entry === undefined || entry.term === lastTerm;
+    if (entry !== undefined) return entry.term === lastTerm;
+    // That entry may have been skipped. Terms never decrease, so the next one can show a conflict.
+    return (this.#entries[0]?.term ?? lastTerm) >= lastTerm;
   }
 
   /**
@@ -191,6 +205,13 @@ export class ReplayedLog {
   }
 }
 
+/** A record boundary in a segment. */
+export interface ScanStart {
+  readonly offset: number;
+  /** The batch whose next entry is expected there, or null if a header is. */
+  readonly openBatch: OpenBatch | null;
+}
+
 /** Where and why the replay of a segment stopped. */
 export interface ScanEnd {
   /** The offset in the segment at which the replay stopped. */
@@ -199,6 +220,8 @@ export interface ScanEnd {
   readonly badOffset: number;
   /** The batch that the missing or bad record belongs to. */
   readonly batch: number;
+  /** That batch, if its header is intact. */
+  readonly openBatch: OpenBatch | null;
   /**
    * `eof`: only zeros follow. `truncated`: the file ends within a record. `damaged`: the bytes are
    * corrupt. `unexpected`: an intact record in the wrong position, which no torn write produces.
@@ -215,9 +238,19 @@ export function scanSegment(segment: Segment, bytes: Uint8Array, log: ReplayedLo
   }
   const mismatch = log.beginSegment(segment.head);
   if (mismatch) return stop(null, 0, log, "unexpected", mismatch);
+  return scanRecords(segment, bytes, log, { offset: FIRST_BATCH_OFFSET, openBatch: null });
+}
+
+/** Like `scanSegment`, but from `start` on. */
+export function scanRecords(
+  segment: Segment,
+  bytes: Uint8Array,
+  log: ReplayedLog,
+  start: ScanStart,
+): ScanEnd {
   const reader = new ByteReader("log", bytes);
-  let batch: OpenBatch | null = null;
-  for (let offset = FIRST_BATCH_OFFSET; ; offset = reader.recordEnd(offset)) {
+  let batch = start.openBatch;
+  for (let { offset } = start; ; offset = reader.recordEnd(offset)) {
     const check = reader.checkRecord(offset);
     if (check === "absent" && !isZero(bytes, offset)) {
       return stop(batch, offset, log, "damaged", "zeros between records");
@@ -275,12 +308,19 @@ function stop(
   detail: string,
 ): ScanEnd {
   if (!isIncomplete(batch)) {
-    return { offset: badOffset, badOffset, batch: log.lastBatch + 1, stopReason, detail };
+    return {
+      offset: badOffset,
+      badOffset,
+      batch: log.lastBatch + 1,
+      openBatch: null,
+      stopReason,
+      detail,
+    };
   }
   const isEmpty = batch.taken === 0;
   log.incomplete = isEmpty ? null : batch;
   const offset = isEmpty ? batch.offset : badOffset;
-  return { offset, badOffset, batch: batch.header.number, stopReason, detail };
+  return { offset, badOffset, batch: batch.header.number, openBatch: batch, stopReason, detail };
 }
 
 function isIncomplete(batch: OpenBatch | null): batch is OpenBatch {

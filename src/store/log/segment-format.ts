@@ -2,7 +2,7 @@
  * The format of a log segment: a preamble, a header that links it to the earlier log, and batches.
  */
 
-import { ByteReader } from "../../codec/byte-reader";
+import { ByteReader, viewOf } from "../../codec/byte-reader";
 import { ByteWriter, RECORD_HEADER_BYTES } from "../../codec/byte-writer";
 import { type LogEntry, type LogIndex, logIndex } from "../../model/types";
 import { encodePreamble, hasPreamble, PREAMBLE_BYTES } from "../directory/data-files";
@@ -120,6 +120,10 @@ export function readBatchHeader(reader: ByteReader, offset: number): BatchHeader
     commitIndex: logIndex(reader.f64()),
   };
 }
+
+/** Returns the length of a header's payload if `bytes` start like one, or else null. */
+export const impliedHeaderLength = (bytes: Uint8Array): number | null =>
+  viewOf(bytes).getUint32(0) === BATCH_MAGIC ? BATCH_PAYLOAD_BYTES : null;
 
 /** Scans byte by byte for intact headers after `offset`, where record boundaries are unknown. */
 export function* findBatchHeaders(reader: ByteReader, offset: number): Generator<BatchHeader> {

@@ -40,13 +40,31 @@ export class SegmentList {
    * interrupted removal. Throws like `Segment.openAll`.
    */
   static open(fileSystem: FileSystem, snapshotIndex: number): FoundSegments {
-    const all = Segment.openAll(fileSystem);
+    return SegmentList.#select(fileSystem, Segment.openAll(fileSystem), snapshotIndex);
+  }
+
+  /** Like `open`, but leaves out the newest segments if a gap separates them from the snapshot. */
+  static connectedTo(
+    fileSystem: FileSystem,
+    all: readonly Segment[],
+    snapshotIndex: number,
+  ): SegmentList {
+    const { obsolete, segmentList } = SegmentList.#select(fileSystem, all, snapshotIndex);
+    if ((segmentList.first?.namedIndex ?? 0) <= snapshotIndex) return segmentList;
+    return SegmentList.connectedTo(fileSystem, obsolete, snapshotIndex);
+  }
+
+  static #select(
+    fileSystem: FileSystem,
+    all: readonly Segment[],
+    snapshotIndex: number,
+  ): FoundSegments {
     const first = all.findLastIndex(
       (segment, position) =>
         segment.isReset || all[position - 1]?.sequence !== segment.sequence - 1,
     );
     const consecutive = all.slice(Math.max(0, first));
-    // A segment with a corrupt header might connect, so it is kept and the replay stops there.
+    // A segment with a corrupt header might connect, so it is kept for the replay.
     const connected = consecutive.findIndex(
       (segment) => !segment.hasHead || segment.head.previousIndex <= snapshotIndex,
     );
@@ -102,7 +120,9 @@ export class SegmentList {
    * newest segment is never removed. Throws `FatalError`.
    */
   truncatePrefix(baseIndex: LogIndex): void {
-    const first = this.segments.findLastIndex(({ head }) => head.previousIndex <= baseIndex);
+    const first = this.segments.findLastIndex(
+      (segment) => segment.hasHead && segment.head.previousIndex <= baseIndex,
+    );
     removeSegments(this.fileSystem, this.segments.splice(0, Math.max(0, first)));
   }
 

@@ -17,7 +17,7 @@ interface WrittenBatch extends Batch {
   readonly offset: number;
 }
 
-const NAME = /^log-(\d{8,})-\d{16}\.balsa$/;
+const NAME = /^log-(\d{8,})-(\d{16})\.balsa$/;
 
 export class Segment {
   /** The offset of the next batch. Invariant: all bytes from here on are zero. */
@@ -123,6 +123,11 @@ export class Segment {
   get head(): SegmentHead {
     assert(this.#head !== null, "a segment in use has a head");
     return this.#head;
+  }
+
+  /** The header's `previousIndex` according to the file name, which survives a damaged header. */
+  get namedIndex(): number {
+    return Number(NAME.exec(this.name)?.[2]) - 1;
   }
 
   /** Whether this segment makes all earlier ones obsolete. */

@@ -121,7 +121,8 @@ describe("why: no leader", () => {
     expect(leaderless({ lostEntries: forgotten })).toBe(
       "no leader: this node has no contact with one and cannot vote: its " +
         "log ends before index 9, up to " +
-        "which it may have acknowledged entries",
+        "which it may have acknowledged entries; if no majority can vote, stop all nodes and " +
+        "run `balsa recover` on one",
     );
   });
   test("names the ways out if the only voter lost acknowledged entries", () => {

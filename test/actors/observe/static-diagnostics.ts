@@ -103,6 +103,7 @@ const recovered: Recovered = {
   commitIndex: logIndex(5),
   lostUpTo: null,
   trimmed: null,
+  skipped: null,
   damagedSnapshots: [],
   discarded: null,
 };

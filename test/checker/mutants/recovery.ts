@@ -1,10 +1,21 @@
-/** Bugs that let the two sides of a forced recovery affect each other. */
+/** Bugs in the recovery from a damaged log or a lost majority. */
 import { assign } from "xstate";
 import { Handshake } from "../../../src/actors/links/handshake";
 import { enrollmentMachine } from "../../../src/machines/enrollment/enrollment.machine";
 import type { Survey } from "../../../src/machines/enrollment/survey";
 import { isSuccessor } from "../../../src/model/lineage";
-import { HISTORIES_APART, NO_SIDE_CHOSEN } from "../check-names";
+import { initialSlot } from "../../../src/store/directory/hard-state-slot";
+import { Survivor } from "../../../src/store/directory/survivor";
+import { KvProjection } from "../../../src/store/kv/kv-projection";
+import { LogReplay } from "../../../src/store/log/log-replay";
+import {
+  HISTORIES_APART,
+  NO_SIDE_CHOSEN,
+  NO_UNEXPECTED_STOP,
+  RECOVERY_KEEPS_DATA,
+  REVISIONS_RISE,
+} from "../check-names";
+import { coveredDamage, playLostMajority } from "../log-damage";
 import { playRecovery } from "../recovery";
 import { type Mutant, replace } from "./mutant";
 
@@ -47,4 +58,64 @@ const prefersRecovered: Mutant = {
   script: { seedsMax: 1, play: ({ run }) => playRecovery(run.scenario.seed, true) },
 };
 
-export const recoveryMutants: readonly Mutant[] = [acceptsOldSide, prefersRecovered];
+const coveredDamageStops: Mutant = {
+  id: "covered-damage-stops",
+  bug: "A node refuses to start although its snapshot covers the damage in its log.",
+  source: "Balsa 0.4.0",
+  caughtBy: [NO_UNEXPECTED_STOP],
+  stopsWith: "damaged at byte",
+  patches: (countCall) => [
+    replace<LogReplay["findResumePoint"]>(LogReplay.prototype, "findResumePoint", () => () => {
+      countCall();
+      return null;
+    }),
+  ],
+  script: coveredDamage,
+};
+
+const damagedLogIgnored: Mutant = {
+  id: "damaged-log-ignored",
+  bug: "A recovery drops the intact entries before the damage too.",
+  source: "docs/recovery.md",
+  caughtBy: [RECOVERY_KEEPS_DATA],
+  patches: (countCall) => [
+    replace<Survivor["applyLog"]>(
+      Survivor.prototype,
+      "applyLog",
+      (original) =>
+        function (this: Survivor, all, snapshot) {
+          countCall();
+          const { end } = new LogReplay(all, initialSlot.mark, snapshot);
+          original.call(this, end?.stopReason === "eof" ? all : [], snapshot);
+        },
+    ),
+  ],
+  script: { seedsMax: 3, play: ({ run }) => playLostMajority(run.scenario.seed, true) },
+};
+
+const revisionsRepeated: Mutant = {
+  id: "recovery-repeats-revisions",
+  bug: "A recovered node continues from its own revision, so fencing tokens repeat.",
+  source: "Balsa 0.4.0",
+  caughtBy: [REVISIONS_RISE],
+  patches: (countCall) => [
+    replace<KvProjection["skipTo"]>(
+      KvProjection.prototype,
+      "skipTo",
+      (original) =>
+        function (this: KvProjection, at) {
+          countCall();
+          original.call(this, { ...at, revision: null });
+        },
+    ),
+  ],
+  script: { seedsMax: 1, play: ({ run }) => playLostMajority(run.scenario.seed, false) },
+};
+
+export const recoveryMutants: readonly Mutant[] = [
+  acceptsOldSide,
+  prefersRecovered,
+  coveredDamageStops,
+  damagedLogIgnored,
+  revisionsRepeated,
+];

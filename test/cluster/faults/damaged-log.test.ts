@@ -3,6 +3,7 @@ import { expect, test } from "bun:test";
 import { readdirSync, readFileSync, truncateSync, writeFileSync } from "node:fs";
 import { EVENT_MS_MAX } from "../../support/timeouts";
 import { type Cluster, withCluster } from "../harness/cluster";
+import { balsa } from "../harness/command";
 import { eventually } from "../harness/deadline";
 import type { NodeProcess } from "../harness/node-process";
 
@@ -77,6 +78,12 @@ test("a corrupt acknowledged last write is not trimmed as a torn tail", () =>
     node.start();
     expect(await node.exitCode(EVENT_MS_MAX)).toBe(STOPPED_BY_A_FAULT);
     expect(node.logTail()).toContain("log_corrupted");
+
+    const [, command = ""] = /`balsa (recover .+?)`/.exec(node.logTail()) ?? [];
+    const recovery = await balsa([], [...command.split(" "), "--yes", "--force"]);
+    expect(recovery).toMatchObject({ code: 0, out: expect.stringContaining("are lost, even if") });
+    node.start();
+    await cluster.writable();
   }));
 
 test("a follower that lost its log tail elects no node that lacks those entries", () =>

@@ -50,10 +50,10 @@ export class NamedNodes {
       this.startWith(name, ["--name", name, "--peers", this.peersOf(listed)]);
   }
 
-  startWith(name: string, flags: readonly string[]): void {
+  startWith(name: string, flags: readonly string[], command?: readonly string[]): void {
     const { api: apiPort, peer: peerPort } = this.portsOf(name);
     const node = new NodeProcess({
-      ...{ id: 0, founders: null, apiPort, peerPort, isNamed: true },
+      ...{ id: 0, founders: null, apiPort, peerPort, isNamed: true, command },
       dataDirectory: join(this.folder, name),
       logFile: join(this.folder, `${name}.log`),
       flags: [...flags, ...this.flagsOf(name)],

@@ -15,6 +15,8 @@ export interface NodeOptions {
   readonly founders: string | null;
   readonly dataDirectory: string;
   readonly logFile: string;
+  /** The `balsa` command that starts the node, such as `restore FILE`. */
+  readonly command?: readonly string[] | undefined;
   /** Extra command-line flags. */
   readonly flags: readonly string[];
   /** A prefix for the command, such as a tracer. */
@@ -61,7 +63,8 @@ export class NodeProcess {
     this.child = Bun.spawn(
       [
         ...wrapper,
-        ...[process.execPath, "src/main.ts"],
+        process.execPath,
+        ...(this.options.command ? ["src/balsa.ts", ...this.options.command] : ["src/main.ts"]),
         ...(this.options.isNamed ? [] : ["--id", String(id)]),
         ...(founders === null ? [] : ["--cluster", founders]),
         ...["--api", `127.0.0.1:${apiPort}`, "--data", dataDirectory, ...flags],

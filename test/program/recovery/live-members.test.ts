@@ -12,9 +12,9 @@ const member = (nodeId: number, change = {}) => ({
   ...change,
 });
 const SILENT = { kind: "failed", reason: "no answer" };
-const check = (replies) =>
+const check = (replies, mayVote = true) =>
   checkLiveMembers(
-    { self: voters[0], clusterId: "one", configuration },
+    { self: voters[0], mayVote, clusterId: "one", configuration },
     async (_, { name }) => replies[name] ?? null,
   );
 
@@ -26,12 +26,19 @@ test.each([
   expect(await check(replies)).toContain(warning);
 });
 
+test("does not count this node if it cannot vote", async () => {
+  const two = { b: member(2), c: member(3) };
+  expect(await check(two, false)).toBeNull();
+  expect(await check({ ...two, d: member(4) }, false)).toStartWith("the running node b");
+});
+
 test.each([
   ["down", {}],
   ["a minority", { b: member(2) }],
   ["a silent minority", { b: SILENT }],
   ["empty", { b: { kind: "empty" }, c: { kind: "empty" } }],
   ["on other disks", { b: member(2), c: member(3, { diskId: "new" }) }],
+  ["unable to vote", { b: member(2), c: member(3, { mayVote: false }) }],
   ["other members", { b: member(2), c: member(7) }],
   ["in another cluster", { b: member(2, { clusterId: "two", hasLeader: true }) }],
 ])("allows a recovery if the other nodes are %s", async (_, replies) => {

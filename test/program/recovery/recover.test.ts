@@ -1,4 +1,4 @@
-/** The last of three nodes becomes the only voter and keeps its whole log. */
+/** The last of three nodes becomes the only voter and keeps all usable data. */
 import { describe, expect, test } from "bun:test";
 import { encodeCommand } from "../../../src/codec/commands";
 import { encodeEntry } from "../../../src/codec/entries";
@@ -13,8 +13,12 @@ import {
   type RemovedMember,
   term,
 } from "../../../src/model/types";
-import { applyRecovery, planRecovery } from "../../../src/program/recovery/recover";
+import { planRecovery } from "../../../src/program/recovery/recover";
+import { HARD_STATE_FILE } from "../../../src/store/directory/hard-state";
 import type { OpenedStore } from "../../../src/store/directory/open-store";
+import { RESTORE_STEP } from "../../../src/store/directory/restore";
+import { Survivor as SurvivorData } from "../../../src/store/directory/survivor";
+import { readSegment } from "../../checker/invariants/stored-log";
 import { SEGMENT } from "../../store/log/damaged-log";
 import { founders, StoreRig } from "../../store/store-rig";
 import { randomFrom } from "../../support/seeded-random";
@@ -23,21 +27,18 @@ const DISK = diskId("d");
 const RANDOM = "abcdef012345";
 const WALL_MS = 1_000_000;
 
-const hexOf = (bytes: Uint8Array): string => Buffer.from(bytes).toString("hex");
-
 /**
- * A disk without the rig's invariant checks, because recovery appends outside the Raft protocol.
+ * A disk without the rig's invariant checks, because recovery writes outside the Raft protocol.
  */
 class Survivor {
   readonly rig = new StoreRig();
-  #onDurable = () => {};
 
   constructor() {
     this.rig.isDamaged = true;
   }
 
   open(): OpenedStore {
-    return this.rig.open({ clusterId: null, founders: null, onDurable: () => this.#onDurable() });
+    return this.rig.open({ clusterId: null, founders: null, onDurable: () => {} });
   }
 
   /** Creates a node with entries of term 1 and a vote in term 4. */
@@ -79,49 +80,68 @@ class Survivor {
     return this;
   }
 
-  /** Runs the recovery, to completion unless the disk hangs, and returns its plan. */
-  recover(end = { isDone: true }) {
-    const opened = this.open();
-    const recovery = planRecovery(opened, null, RANDOM);
-    let isDone = false;
-    applyRecovery(recovery, opened, {
-      directory: this.rig.disk.mount(this.rig.clock),
-      wallMs: WALL_MS,
-      whenDurable: (then) => {
-        this.#onDurable = then;
-      },
-      done: () => {
-        isDone = true;
-      },
-    });
-    this.rig.clock.run();
-    expect({ isDone }).toEqual(end);
+  read(): SurvivorData {
+    return new SurvivorData(this.rig.disk.mount(this.rig.clock));
+  }
+
+  plan(moved: string | null = null, wallMs = WALL_MS) {
+    return planRecovery(this.read(), moved, { randomHex: RANDOM, wallMs });
+  }
+
+  /** Runs the recovery and returns its plan. */
+  recover() {
+    const recovery = this.plan();
+    this.read().begin(recovery);
     return recovery;
   }
+
+  bytesOf(name: string): Uint8Array {
+    const file = this.rig.disk.file(name);
+    return file.read(0, file.size).slice();
+  }
+
+  damageEntry(index: number): this {
+    const { borders } = readSegment(this.bytesOf(SEGMENT));
+    this.rig.disk.flipBit(SEGMENT, (borders[2 * index] ?? 0) - 1);
+    return this;
+  }
 }
+
+const inForce = ({ recovered }: OpenedStore) =>
+  recovered.snapshot?.configuration.configuration ?? founders;
 
 const alone = { id: nodeId(1), peerAddress: "127.0.0.1:9081", diskId: DISK };
 const tombstones: readonly RemovedMember[] = [2, 3].map((id) => ({ id: nodeId(id), diskId: null }));
 
 describe("recovery", () => {
-  test("makes a founding member the only voter in a new term and keeps its log", () => {
+  test("makes a founding member the only voter in a new term and applies its log", () => {
     const survivor = Survivor.withEntries(5);
-    const before = survivor.open();
-    const records = survivor.rig.records(before).map(hexOf);
-    survivor.rig.close(before);
     survivor.recover();
-    const { recovered, store } = survivor.open();
-    expect(recovered.hardState).toEqual({ term: term(5), votedFor: null });
-    const [last] = store.read(logIndex(6), logIndex(6), 1);
-    expect(last).toMatchObject({
-      term: 5,
-      configuration: { voters: [alone], learners: [], removed: tombstones },
-    });
-    const log = store.read(logIndex(1), logIndex(5), Number.POSITIVE_INFINITY);
-    expect(log.map(({ record }) => hexOf(record))).toEqual(records);
+    const opened = survivor.open();
+    expect(opened.recovered.hardState).toEqual({ term: term(5), votedFor: null });
+    expect(inForce(opened)).toEqual({ voters: [alone], learners: [], removed: tombstones });
     // No time has passed in the log meanwhile.
-    expect(last?.timeMs).toBe(log.at(-1)?.timeMs);
-    expect(recovered.entries.at(-1)?.configuration?.voters).toEqual([alone]);
+    expect(opened.projection).toMatchObject({
+      appliedIndex: 6,
+      appliedTerm: 5,
+      level: 4,
+      lastTimeMs: 1,
+    });
+  });
+
+  test.each([0, 4, 5, 6])("skips revisions and their history each time, at level %d", (level) => {
+    const survivor = Survivor.withEntries(0);
+    if (level > 0) survivor.raiseLevel(level);
+    for (const revision of [RESTORE_STEP, 2 * RESTORE_STEP]) {
+      survivor.recover();
+      expect(survivor.read().state).toMatchObject({ level, revision, compactedRevision: revision });
+    }
+  });
+
+  test("of another survivor at a later time leaves space for the revisions of the first", () => {
+    const revisionOn = (day: number) =>
+      Survivor.withEntries(1).plan(null, Date.UTC(2026, 0, day)).revision;
+    expect(revisionOn(2)).toBeGreaterThan(revisionOn(1) + RESTORE_STEP);
   });
 
   test("uses the latest configuration in the log, committed or not", () => {
@@ -143,9 +163,7 @@ describe("recovery", () => {
       learners: [],
       removed: [...tombstones, ...others.map(({ id, diskId }) => ({ id, diskId }))],
     });
-    const opened = survivor.open();
-    const [last] = opened.store.read(logIndex(4), logIndex(4), 1);
-    expect(last?.timeMs).toBe(2 * WALL_MS);
+    expect(survivor.open().projection.lastTimeMs).toBe(2 * WALL_MS);
   });
 
   test("starts a term after that of the last entry, even if the stored term is older", () => {
@@ -155,8 +173,7 @@ describe("recovery", () => {
   });
 
   test("moves the survivor to the given address", () => {
-    const opened = Survivor.withEntries(1).open();
-    const [voter] = planRecovery(opened, "kv9.example:1", RANDOM).configuration.voters;
+    const [voter] = Survivor.withEntries(1).plan("kv9.example:1").configuration.voters;
     expect(voter?.peerAddress).toBe("kv9.example:1");
   });
 
@@ -169,24 +186,40 @@ describe("recovery", () => {
     expect(summaryLines.join()).toContain("permanently removes no nodes");
   });
 
-  test("a crash at any operation leaves the old or the new membership, and the log", () => {
-    const whole = Survivor.withEntries(4);
+  test.each([
+    ["intact data", () => {}, 6],
+    ["a damaged log", (survivor: Survivor) => survivor.damageEntry(3), 5],
+    ["a lost log", ({ rig }: Survivor) => rig.disk.lose(SEGMENT), 0],
+    ["a lost vote", ({ rig }: Survivor) => rig.disk.lose(HARD_STATE_FILE), 6],
+  ])("of %s is atomic, and can be repeated after a crash at any operation", (_, damage, level) => {
+    const prepare = () => {
+      const survivor = Survivor.withEntries(1).raiseLevel(5).raiseLevel(6);
+      damage(survivor);
+      return survivor;
+    };
+    const whole = prepare();
+    const { mayVote } = whole.read();
+    const original = !mayVote && whole.rig.disk.has(SEGMENT) ? whole.bytesOf(SEGMENT) : null;
     const count = whole.rig.operationsOf(() => whole.recover());
     const seen = new Set<number>();
     for (let operation = 0; operation <= count; operation++) {
-      const survivor = Survivor.withEntries(4);
+      const survivor = prepare();
       survivor.rig.dieAt(operation);
       survivor.rig.survives(() => survivor.recover());
       survivor.rig.disk.crash(randomFrom(operation).random);
       survivor.rig.disk.onOperation = () => null;
-      const opened = survivor.open();
-      const { hardState, entries } = opened.recovered;
-      const inForce = entries.at(-1)?.configuration ?? founders;
-      expect(entries).toHaveLength(inForce === founders ? 4 : 5);
-      expect(hardState.term).toBeGreaterThanOrEqual(entries.at(-1)?.term ?? 0);
-      seen.add(membersOf(inForce).length);
-      survivor.rig.close(opened);
+      const found = survivor.read();
+      const members = membersOf(found.configuration).length;
+      seen.add(members);
+      expect(found.state).toMatchObject({ level, revision: members === 1 ? RESTORE_STEP : 0 });
+      if (members > 1) expect(found.mayVote).toBe(mayVote);
+      if (found.mayVote) survivor.rig.close(survivor.open());
       survivor.recover();
+      expect(survivor.open()).toMatchObject({
+        projection: { level },
+        recovered: { lostUpTo: null },
+      });
+      if (original) expect(survivor.bytesOf(`original-${SEGMENT}`)).toEqual(original);
     }
     expect(seen).toEqual(new Set([3, 1]));
   });
@@ -221,7 +254,7 @@ describe("the cluster ID", () => {
       survivor.rig.disk.crash(randomFrom(operation).random);
       survivor.rig.disk.onOperation = () => null;
       const opened = survivor.open();
-      const { voters } = opened.recovered.entries.at(-1)?.configuration ?? founders;
+      const { voters } = inForce(opened);
       seen.add(`${opened.identity.clusterId === "c" ? "old" : "new"} ID, ${voters.length}`);
       survivor.rig.close(opened);
       expect(isSuccessor(survivor.recover().clusterId ?? "", "c")).toBe(true);
@@ -232,17 +265,14 @@ describe("the cluster ID", () => {
 
 describe("the recovery plan", () => {
   test("describes the end of the log, the removed nodes and the risks", () => {
-    const { warnings: doubts, summary: summaryLines } = planRecovery(
-      Survivor.withEntries(5).open(),
-      null,
-      RANDOM,
-    );
+    const { warnings: doubts, summary: summaryLines } = Survivor.withEntries(5).plan();
     expect(doubts).toEqual([]);
     expect(summaryLines).toEqual([
       "node 1 of cluster c: its log ends with entry 5 of term 1, known to be committed up to " +
         "entry 0",
       "recovery appends entry 6 (term 5), which makes node 1 at 127.0.0.1:9081 the only voter " +
         "and permanently removes nodes 2 and 3",
+      "the revision jumps from 0 to 1000000000, and the history starts there",
       "warning: writes from entry 1 onward may never have been acknowledged, but will become " +
         "permanent",
       "warning: writes that nodes 2 and 3 acknowledged but this node never received are lost",
@@ -259,29 +289,29 @@ describe("the recovery plan", () => {
     survivor.rig.disk.lose(SEGMENT);
     const { warnings: doubts, index } = survivor.recover();
     expect(doubts).toEqual([
+      expect.stringContaining("any writes after entry 0 are lost"),
       "its log ends with entry 0, but it acknowledged entries up to 5, which are missing here: " +
         "another survivor may have them",
     ]);
-    expect(index).toBe(logIndex(1));
+    expect(index).toBe(logIndex(6));
     const { recovered } = survivor.open();
     expect(recovered.lostUpTo).toBe(null);
-    expect(recovered.entries.at(-1)?.configuration?.voters).toEqual([alone]);
+    expect(recovered.snapshot?.configuration.configuration.voters).toEqual([alone]);
   });
 
-  test("keeps the record of lost entries until the new membership is durable", () => {
-    const survivor = Survivor.withEntries(5);
-    const { disk } = survivor.rig;
-    disk.lose(SEGMENT);
-    let synced = "";
-    disk.onOperation = ({ name }) => {
-      synced = name;
-      return null;
-    };
-    disk.syncDelayMs = () => (synced === SEGMENT ? null : 0);
-    survivor.recover({ isDone: false });
-    disk.crash(() => 0);
-    const { entries, lostUpTo } = survivor.open().recovered;
-    expect([entries.length, lostUpTo]).toEqual([0, logIndex(5)]);
+  test("names the last usable entry of a damaged log, and changes no file", () => {
+    const survivor = Survivor.withEntries(5).damageEntry(3);
+    const contents = () => survivor.rig.disk.list().map((name) => survivor.bytesOf(name));
+    const before = contents();
+    const { summary, warnings } = survivor.plan();
+    expect(summary[0]).toContain("ends with entry 2 of term 1");
+    expect(warnings.join()).toMatch(/damaged at byte .*after entry 2 are lost.*entries up to 5/);
+    expect(survivor.read().mayVote).toBe(false);
+    expect(contents()).toEqual(before);
+  });
+
+  test("names restore if nothing is usable", () => {
+    expect(() => Survivor.withEntries(5).damageEntry(1).plan()).toThrow("`balsa restore BACKUP`");
   });
 
   test("warns if the log shows the node as removed or unknown", () => {
@@ -291,7 +321,7 @@ describe("the recovery plan", () => {
       ...initialConfiguration(others),
       removed: [{ id: nodeId(1), diskId: DISK }],
     });
-    const { configuration, warnings: doubts } = planRecovery(removed.open(), "h:1", RANDOM);
+    const { configuration, warnings: doubts } = removed.plan("h:1");
     expect(doubts).toEqual([
       "its own log says that node 1 was removed: another survivor may be more up to date",
     ]);
@@ -299,9 +329,8 @@ describe("the recovery plan", () => {
 
     const otherNode = Survivor.withEntries(1);
     otherNode.configure(initialConfiguration(others));
-    const opened = otherNode.open();
-    expect(() => planRecovery(opened, null, RANDOM)).toThrow("set it with --peer host:port");
-    expect(planRecovery(opened, "h:1", RANDOM).warnings).toEqual([
+    expect(() => otherNode.plan()).toThrow("set it with --peer host:port");
+    expect(otherNode.plan("h:1").warnings).toEqual([
       "its own log does not list node 1: it has little or none of the cluster's data",
     ]);
   });

@@ -54,7 +54,7 @@ test.each([...KINDS])("nodes that all have a corrupt %s found no cluster", (kind
   for (const node of three) corrupt(stage, node, kind);
   stage.run(2_000);
   expect(three.map(({ running }) => running)).toEqual([null, null, null]);
-  expect(stage.hasLogged(a, "restore a backup")).toBe(true);
+  expect(stage.hasLogged(a, kind === "identity" ? "balsa restore" : "balsa recover")).toBe(true);
 });
 
 test("a node on a failing disk stops replacing itself, until a day has passed", () => {
@@ -174,7 +174,7 @@ test("nodes that are all marked as rolled back advise a recovery instead of a re
   }
   stage.run(1_000);
   expect(stage.hasLogged(a, "`balsa recover` on the node with the latest log")).toBe(true);
-  expect(stage.hasLogged(a, "restore a backup")).toBe(false);
+  expect(stage.hasLogged(a, "balsa restore")).toBe(false);
 });
 
 test("a node that lists only itself exits", () => {

@@ -2,7 +2,9 @@
  * A state that is marked as corrupt is discarded on the next start, even if that is interrupted.
  */
 import { describe, expect, test } from "bun:test";
-import { logIndex } from "../../../src/model/types";
+import { encodeCommand } from "../../../src/codec/commands";
+import { encodeEntry } from "../../../src/codec/entries";
+import { logIndex, term } from "../../../src/model/types";
 import type { RecoverCommand } from "../../../src/program/config/flags";
 import { recover } from "../../../src/program/recovery/recover";
 import {
@@ -18,8 +20,13 @@ const reason = "a majority has another state";
 /** A stopped node with a log, a vote and a corruption marker. */
 function distrusted() {
   const rig = new StoreRig();
-  const opened = rig.open();
-  for (let entry = 0; entry < ENTRIES; entry++) rig.append(opened, 1, { bytes: 400 });
+  const opened = rig.open({ onDurable: () => {} });
+  const command = encodeCommand({ op: "raiseLevel", idempotencyKey: "x".repeat(200), level: 4 });
+  for (let index = 1; index <= ENTRIES; index++) {
+    const position = { index: logIndex(index), term: term(1), timeMs: 1 };
+    const entries = [encodeEntry({ kind: "command", command }, position)];
+    opened.store.append(entries, { generation: 0, commitIndex: logIndex(0) });
+  }
   rig.vote(opened, 2);
   rig.close(opened);
   rig.isDamaged = true;
@@ -68,18 +75,11 @@ describe("a state marked as corrupt", () => {
         isForced,
       } satisfies RecoverCommand;
       const files = rig.disk.mount(rig.clock);
-      const done = recover(files, command, {
+      return recover(files, command, {
         wallMs: 1,
         probe: async () => null,
         print: (line) => events.push(line),
-        onFatal: (error) => {
-          throw error;
-        },
       });
-      // The probes settle first.
-      await new Promise(setImmediate);
-      rig.clock.run();
-      return done;
     };
     expect(await run(false)).toBe(false);
     expect(events.join("\n")).toContain(`warning: ${reason}`);
@@ -87,6 +87,6 @@ describe("a state marked as corrupt", () => {
     expect(await run(true)).toBe(true);
     const { recovered } = rig.open();
     expect(recovered.discarded).toBeNull();
-    expect(recovered.entries.length).toBe(ENTRIES + 1);
+    expect(recovered.snapshot?.info.lastIndex).toBe(logIndex(ENTRIES + 1));
   });
 });

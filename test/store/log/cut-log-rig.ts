@@ -5,7 +5,7 @@
 import { expect } from "bun:test";
 import { encodeEntry } from "../../../src/codec/entries";
 import type { FatalError } from "../../../src/model/errors";
-import { type LogEntry, logIndex, term } from "../../../src/model/types";
+import { type EntryDraft, type LogEntry, logIndex, term } from "../../../src/model/types";
 import { HardStateFile } from "../../../src/store/directory/hard-state";
 import { Reserve } from "../../../src/store/directory/reserve";
 import { defaultStoreLimits, type StoreLimits } from "../../../src/store/limits";
@@ -144,6 +144,18 @@ export class CutLogRig extends CrashRig {
     const entries = Array.from({ length: count }, (_, place) =>
       this.#entry(first + place, options.bytes ?? 40),
     );
+    this.#append(entries, first);
+  }
+
+  appendDrafts(drafts: readonly EntryDraft[]): void {
+    const first = this.store.lastIndex + 1;
+    const entries = drafts.map((draft, at) =>
+      encodeEntry(draft, { index: logIndex(first + at), term: term(this.#term), timeMs: 1 }),
+    );
+    this.#append(entries, first);
+  }
+
+  #append(entries: readonly LogEntry[], first: number): void {
     const whole = [...this.#log.slice(0, first - 1), ...entries.map(known)];
     const parts = () => entries.map((_, place) => whole.slice(0, first + place));
     const before = { log: this.#log, changes: this.#changes.slice() };

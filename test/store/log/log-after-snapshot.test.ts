@@ -67,7 +67,7 @@ describe("a log recovered with a snapshot", () => {
     rig.compact(25);
     rig.close();
     rig.disk.cut(rig.segmentNames[0] ?? "", 30);
-    expect(rig.reachesBackTo).toBe(0);
+    expect(rig.reachesBackTo).toBe(20);
     expect(refusal(() => rig.recover(snapshot(25))).code).toBe("log_corrupted");
     expect(rig.segmentNames.length).toBe(1);
   });

@@ -1,0 +1,232 @@
+/**
+ * The data directory of a node that `balsa recover` makes the only voter. Unlike `openStore`, it
+ * reads damaged data as far as possible, and reading changes no file.
+ */
+import { MalformedError } from "../../codec/byte-reader";
+import { encodeEntry } from "../../codec/entries";
+import { currentClusterId } from "../../model/cluster-id";
+import { FatalError, StartupError } from "../../model/errors";
+import {
+  type ClusterId,
+  type Configuration,
+  indexPlus,
+  type LogEntry,
+  type LogIndex,
+  logIndex,
+  type Revision,
+  type Term,
+  term,
+} from "../../model/types";
+import { KvProjection } from "../kv/kv-projection";
+import { LogReader } from "../log/log-reader";
+import { findLostUpTo } from "../log/log-recovery";
+import { describeDamage, LogReplay } from "../log/log-replay";
+import type { SnapshotEnd } from "../log/replayed-log";
+import { Segment } from "../log/segment";
+import { SegmentList } from "../log/segment-list";
+import type { FileSystem } from "../ports";
+import { findSnapshots, snapshotName } from "../snapshots/snapshot-file";
+import { encodeSnapshot } from "../snapshots/snapshot-format";
+import { readCorruptionMarker, removeCorruptionMarker } from "./corruption-marker";
+import { clearRollbackMark, ROLLBACK_FILE } from "./damage-records";
+import { RESTORE_A_BACKUP, removeTemporaryFiles, replaceFile } from "./data-files";
+import { HardStateFile } from "./hard-state";
+import { initialSlot, type Slot } from "./hard-state-slot";
+import { readIdentity, type StoredIdentity, writeIdentity } from "./identity";
+import { Reserve } from "./reserve";
+import { type DamagedSnapshot, loadNewestIntact } from "./state-recovery";
+
+/** The prefix of the copies that a recovery keeps of a damaged log and its snapshots. */
+export const ORIGINAL_PREFIX = "original-";
+const READ_BYTES = 1024 * 1024;
+
+/** The start of the survivor's new history. */
+export interface NewHistory {
+  /** The new cluster ID, or null if the recovery keeps it. */
+  readonly clusterId: ClusterId | null;
+  readonly configuration: Configuration;
+  readonly index: LogIndex;
+  readonly term: Term;
+  readonly revision: Revision;
+  readonly timeMs: number;
+}
+
+export class Survivor {
+  readonly identity: StoredIdentity;
+  /** The newest intact snapshot with all usable entries applied, committed or not. */
+  readonly state: KvProjection;
+  /** The latest usable configuration, committed or not (Raft §6). */
+  configuration: Configuration;
+  commitIndex: LogIndex;
+  /** Describes each damage that keeps the node from starting with its data. */
+  readonly damages: string[] = [];
+  /** Null if the hard state is unreadable. */
+  readonly #slot: Slot | null;
+  #acknowledgedIndex: number;
+
+  /** The directory must be locked. Throws a typed error if it has no usable data. */
+  constructor(private readonly files: FileSystem) {
+    this.identity = readIdentity(files);
+    this.#slot = this.#tolerate(() => readSlot(files));
+    const unusable: DamagedSnapshot[] = [];
+    const makeProjection = () => new KvProjection();
+    const loaded = loadNewestIntact(files, { ...this.identity, makeProjection }, unusable);
+    this.state = loaded?.projection ?? makeProjection();
+    this.configuration = loaded?.snapshot.configuration.configuration ?? this.identity.founders;
+    this.commitIndex = this.state.appliedIndex;
+    this.#acknowledgedIndex = Math.max(this.#slot?.lostUpTo ?? 0, unusable[0]?.lastIndex ?? 0);
+    withSegments(files, (all) => this.applyLog(all, loaded?.snapshot.info ?? null));
+    if (this.damages.length > 0) this.damages.push(...unusable.map(({ line }) => line));
+    if (this.damages.length > 0 && this.state.appliedIndex === 0) {
+      throw new StartupError(
+        "data_unreadable",
+        `no snapshot or log entry is usable (${this.damages.join("; ")}): recover another ` +
+          `node, or ${RESTORE_A_BACKUP}`,
+      );
+    }
+    const marker = this.#tolerate(() => readCorruptionMarker(files));
+    if (marker !== null) this.damages.push(`${marker.reason}: recover from another surviving node`);
+  }
+
+  get clusterId(): ClusterId {
+    return currentClusterId(this.identity.clusterId, this.state.clusterId);
+  }
+
+  /** An entry may have reached the disk before its term did. */
+  get currentTerm(): Term {
+    return term(Math.max(this.#slot?.hardState.term ?? 0, this.state.appliedTerm));
+  }
+
+  /** See `Recovered.lostUpTo`. */
+  get lostUpTo(): LogIndex | null {
+    const index = logIndex(this.#acknowledgedIndex);
+    return index > this.state.appliedIndex ? index : null;
+  }
+
+  /** Whether the node could vote if it were started without a recovery. */
+  get mayVote(): boolean {
+    return this.damages.length === 0 && this.lostUpTo === null && !this.files.exists(ROLLBACK_FILE);
+  }
+
+  /** Applies the entries between the snapshot and the first damage after it. */
+  applyLog(all: readonly Segment[], snapshot: SnapshotEnd | null): void {
+    const { state } = this;
+    const { mark } = this.#slot ?? initialSlot;
+    const segments = SegmentList.connectedTo(this.files, all, state.appliedIndex);
+    const replay = new LogReplay(segments.segments, mark, snapshot);
+    const { log } = replay;
+    const corruption = replay.findCorruption();
+    const detached = all.find(({ sequence }) => sequence > (segments.last?.sequence ?? 0));
+    if (corruption !== null) this.damages.push(describeDamage(corruption));
+    if (detached) this.damages.push(`${detached.path}: the entries before it are missing`);
+    const lostUpTo = findLostUpTo(log, mark, snapshot) ?? 0;
+    const reached = corruption || detached ? (all.at(-1)?.namedIndex ?? 0) : 0;
+    this.#acknowledgedIndex = Math.max(this.#acknowledgedIndex, lostUpTo, reached);
+    if (replay.isSuperseded || (snapshot !== null && !log.continues(snapshot))) return;
+    this.commitIndex = logIndex(Math.max(this.commitIndex, log.commitIndex));
+    const reader = new LogReader({ segments, positions: log.positions });
+    while (state.appliedIndex < log.lastIndex) {
+      const range = { firstIndex: indexPlus(state.appliedIndex, 1), lastIndex: log.lastIndex };
+      for (const entry of reader.read(range, READ_BYTES)) this.#apply(entry);
+    }
+  }
+
+  /**
+   * Durably replaces the log with one snapshot, whose publication changes the membership and the
+   * revision at once. Nothing is removed before that, so a recovery can be repeated after a crash.
+   */
+  begin(history: NewHistory): void {
+    const { files } = this;
+    const { clusterId, index } = history;
+    removeTemporaryFiles(files);
+    // The next start allocates the reserve again.
+    Reserve.drop(files);
+    if (this.damages.length > 0 || this.lostUpTo !== null) this.keepOriginals();
+    // The ID changes first, so that the survivor never leads under the old one.
+    if (clusterId !== null) writeIdentity(files, { ...this.identity, clusterId });
+    // With either file, the next start would discard the recovered data.
+    removeCorruptionMarker(files);
+    clearRollbackMark(files);
+    const hardState = { term: history.term, votedFor: null };
+    const slot = { ...(this.#slot ?? initialSlot), hardState };
+    // A node that has lost its vote must remain unable to start until it is the only voter.
+    if (this.#slot !== null) HardStateFile.create(files, slot);
+    this.#publishSnapshot(history);
+    const mark = { batch: slot.mark.batch + 1, index };
+    const head = { previousBatch: mark.batch, previousIndex: index };
+    withSegments(files, (all) => {
+      const segments = new SegmentList(files, all);
+      segments.reset(head);
+      segments.close();
+    });
+    HardStateFile.create(files, { ...slot, mark, lostUpTo: null });
+    for (const { name } of findSnapshots(files).slice(1)) files.remove(name);
+    files.syncDirectory();
+  }
+
+  /** Copies the log and the snapshots, which may hold writes that the recovery cannot read. */
+  keepOriginals(): void {
+    const { files } = this;
+    for (const { name } of [...withSegments(files, (all) => all), ...findSnapshots(files)]) {
+      replaceFile(files, ORIGINAL_PREFIX + name, readChunks(files, name));
+    }
+  }
+
+  #publishSnapshot(history: NewHistory): void {
+    const { configuration, index } = history;
+    const { state } = this;
+    const position = { ...history, index: indexPlus(state.appliedIndex, 1) };
+    state.apply(encodeEntry({ kind: "configuration", configuration }, position));
+    state.skipTo(history);
+    const view = state.openView();
+    const clusterId = history.clusterId ?? this.clusterId;
+    const chunks = encodeSnapshot(view, { clusterId, configuration: { index, configuration } });
+    replaceFile(this.files, snapshotName(view.head), chunks);
+  }
+
+  #apply(entry: LogEntry): void {
+    try {
+      this.state.apply(entry);
+    } catch (error) {
+      if (!(error instanceof MalformedError)) throw error;
+      const what = `entry ${entry.index} cannot be applied (${error.message})`;
+      throw new StartupError("data_unreadable", `${what}: recover with the version that wrote it`);
+    }
+    this.configuration = entry.configuration ?? this.configuration;
+  }
+
+  /** Returns null if `read` finds a damaged file that a single voter can do without. */
+  #tolerate<Result>(read: () => Result): Result | null {
+    try {
+      return read();
+    } catch (error) {
+      if (!(error instanceof FatalError) || error.code !== "hard_state_corrupted") throw error;
+      this.damages.push(error.message);
+      return null;
+    }
+  }
+}
+
+function readSlot(files: FileSystem): Slot {
+  const hardState = HardStateFile.open(files, () => {});
+  hardState.close();
+  return hardState.slot;
+}
+
+function withSegments<Result>(files: FileSystem, work: (all: Segment[]) => Result): Result {
+  const all = Segment.openAll(files);
+  try {
+    return work(all);
+  } finally {
+    for (const segment of all) segment.close();
+  }
+}
+
+function* readChunks(files: FileSystem, name: string): Generator<Uint8Array> {
+  const file = files.open(name, { create: false });
+  try {
+    for (let at = 0; at < file.size(); at += READ_BYTES) yield file.read(at, READ_BYTES);
+  } finally {
+    file.close();
+  }
+}

@@ -1,0 +1,72 @@
+/**
+ * Finds the end of a damaged record. Its length field alone proves nothing, because the checksum
+ * does not cover it, and a wrong length could lead into a value that imitates records.
+ */
+import { crc32 } from "../../base/crc32";
+import { ByteReader, MalformedError, viewOf } from "../../codec/byte-reader";
+import { RECORD_HEADER_BYTES } from "../../codec/byte-writer";
+import { readConfiguration } from "../../codec/configurations";
+import { COMMAND_OVERHEAD_BYTES } from "../../codec/entries";
+import { impliedHeaderLength } from "./segment-format";
+
+/** Offsets in the payload of an entry. A command's body is a marker, a length and the command. */
+const COMMAND_OFFSET = COMMAND_OVERHEAD_BYTES - RECORD_HEADER_BYTES;
+const COMMAND_LENGTH_OFFSET = COMMAND_OFFSET - 4;
+const BODY_OFFSET = COMMAND_LENGTH_OFFSET - 1;
+/** The search for one wrong byte takes quadratic time. Commands do not need it. */
+const SEARCHED_BYTES_MAX = 2048;
+
+/**
+ * Returns the end of the record at `offset` if two of these agree on it: its length field, the
+ * length of its body, and its checksum. Otherwise it returns null.
+ */
+export function proveRecordEnd(reader: ByteReader, offset: number): number | null {
+  const start = offset + RECORD_HEADER_BYTES;
+  const rest = reader.bytes.subarray(start);
+  if (rest.length <= BODY_OFFSET) return null;
+  const stated = reader.view.getUint32(offset);
+  const checksum = reader.view.getInt32(offset + 4);
+  const matches = (payload: Uint8Array) => (crc32(payload) | 0) === checksum;
+  for (const length of impliedLengths(rest)) {
+    if (length > rest.length) continue;
+    if (length === stated || matches(rest.subarray(0, length))) return start + length;
+  }
+  if (stated <= BODY_OFFSET || stated > rest.length) return null;
+  for (const payload of corrections(new Uint8Array(rest.subarray(0, stated)))) {
+    if (matches(payload)) return start + stated;
+  }
+  return null;
+}
+
+/** Yields the length of the payload as a batch header, as a command and as another entry. */
+function* impliedLengths(bytes: Uint8Array): Generator<number> {
+  const headerBytes = impliedHeaderLength(bytes);
+  if (headerBytes !== null) yield headerBytes;
+  const hasLength = bytes.length >= COMMAND_OFFSET;
+  const commandBytes = hasLength ? viewOf(bytes).getUint32(COMMAND_LENGTH_OFFSET) : 0;
+  if (commandBytes > 0) yield COMMAND_OFFSET + commandBytes;
+  const body = new ByteReader("log", bytes);
+  body.position = BODY_OFFSET;
+  try {
+    if (!body.nil()) readConfiguration(body);
+    yield body.position;
+  } catch (error) {
+    if (!(error instanceof MalformedError)) throw error;
+  }
+}
+
+/** Changes `payload` in place into what it may have been before its body's length was damaged. */
+function* corrections(payload: Uint8Array): Generator<Uint8Array> {
+  if (payload.length <= SEARCHED_BYTES_MAX) {
+    for (const [at, found] of payload.entries()) {
+      for (let byte = 0; byte < 256; byte++) {
+        payload[at] = byte;
+        yield payload;
+      }
+      payload[at] = found;
+    }
+  }
+  if (payload.length <= COMMAND_OFFSET) return;
+  viewOf(payload).setUint32(COMMAND_LENGTH_OFFSET, payload.length - COMMAND_OFFSET);
+  yield payload;
+}

@@ -1,0 +1,165 @@
+/**
+ * Damages each kind of file on one, two and three nodes. The cluster heals, or prints a command
+ * that repairs it. Every case starts from a copy of the same stopped cluster.
+ */
+import { afterAll, afterEach, beforeAll, expect, test } from "bun:test";
+import { cpSync, readdirSync, readFileSync, rmSync, truncateSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { MARK_OFFSET, slotOffset } from "../../../src/store/directory/hard-state";
+import { defaultStoreLimits } from "../../../src/store/limits";
+import { EVENT_MS_MAX } from "../../support/timeouts";
+import { balsa } from "../harness/command";
+import { eventually } from "../harness/deadline";
+import { NamedNodes } from "../harness/named-nodes";
+
+const ALL = "abc";
+const PATIENT = { timeoutMs: EVENT_MS_MAX };
+/** In the order of their writes. A snapshot follows each of the first two, and then the backup. */
+const KEYS = ["compacted", "covered", "logged", "needed", "last"];
+const valueFor = (key: string) => `value-of-${key}`;
+
+let nodes: NamedNodes;
+let lastRevision = 0;
+const pathOf = (...names: readonly string[]) => join(nodes.folder, ...names);
+const killAll = () => Promise.all([...ALL].map((name) => nodes.node(name).kill()));
+
+beforeAll(async () => {
+  nodes = new NamedNodes();
+  nodes.start(ALL);
+  await nodes.settled(ALL);
+  const client = nodes.client(ALL);
+  // The first snapshot then starts a new segment, and the second one removes the old segment.
+  await client.set("filler", "x".repeat(defaultStoreLimits.preallocateBytes / 2), PATIENT);
+  for (const [position, key] of KEYS.entries()) {
+    lastRevision = (await client.set(key, valueFor(key), PATIENT)).revision;
+    for (const name of ALL) {
+      await nodes.client(name).get(key, PATIENT);
+      if (position < 2) await fetch(`${nodes.urlOf(name)}/v1/snapshot`, { method: "POST" });
+    }
+    if (position === 1) await balsa([nodes.node("a")], ["backup", pathOf("backup")]);
+  }
+  await nodes.stop(ALL);
+  for (const name of ALL) cpSync(pathOf(name), pathOf("intact", name), { recursive: true });
+}, 3 * EVENT_MS_MAX);
+afterEach(killAll);
+afterAll(async () => {
+  await killAll();
+  rmSync(nodes.folder, { recursive: true });
+});
+
+type Change = (path: string) => void;
+const offsetOf = (path: string, key: string) => readFileSync(path).indexOf(valueFor(key));
+const flip =
+  (...offsets: readonly number[]): Change =>
+  (path) => {
+    const bytes = readFileSync(path);
+    for (const at of offsets) bytes.writeUInt8(bytes.readUInt8(at) ^ 1, at);
+    writeFileSync(path, bytes);
+  };
+const flipValue =
+  (key: string): Change =>
+  (path) =>
+    flip(offsetOf(path, key))(path);
+const garble: Change = (path) => writeFileSync(path, Buffer.alloc(readFileSync(path).length, 0x5a));
+
+interface Kind {
+  readonly name: string;
+  readonly files: RegExp;
+  readonly isNewestOnly?: boolean;
+  readonly change: Change;
+  /** How many of `KEYS` remain if all nodes are damaged. Without it, every node heals by itself. */
+  readonly kept?: number;
+}
+
+const KINDS: readonly Kind[] = [
+  { name: "a covered entry", files: /^log-/, change: flipValue("covered") },
+  { name: "a segment header", files: /^log-/, change: flip(30) },
+  { name: "a needed entry", files: /^log-/, change: flipValue("needed"), kept: 3 },
+  {
+    name: "the log's tail",
+    files: /^log-/,
+    change: (path) => truncateSync(path, offsetOf(path, "needed")),
+    kept: 3,
+  },
+  { name: "the whole log", files: /^log-/, change: garble, kept: 2 },
+  { name: "the newest snapshot", files: /^snapshot-/, isNewestOnly: true, change: flip(30) },
+  { name: "both snapshots", files: /^snapshot-/, change: flip(30), kept: 2 },
+  { name: "one copy of the vote", files: /^hard-state/, change: flip(slotOffset(0), MARK_OFFSET) },
+  { name: "the hard state", files: /^hard-state/, change: garble, kept: KEYS.length },
+  { name: "the identity", files: /^identity/, change: flip(30), kept: 2 },
+  { name: "the other files", files: /^(reserve|journal|revision-times|lock)/, change: garble },
+];
+
+function prepare({ change, files, isNewestOnly }: Kind, victims: string): void {
+  for (const name of ALL) {
+    for (const path of [name, `${name}.log`])
+      rmSync(pathOf(path), { recursive: true, force: true });
+    cpSync(pathOf("intact", name), pathOf(name), { recursive: true });
+  }
+  for (const name of victims) {
+    const found = readdirSync(pathOf(name)).filter((file) => files.test(file));
+    expect(found).not.toBeEmpty();
+    for (const file of found.sort().slice(isNewestOnly ? -1 : 0)) change(pathOf(name, file));
+  }
+}
+
+/** Returns the arguments of the last `balsa` command in a text. */
+const commandIn = (text: string): readonly string[] =>
+  [...text.matchAll(/`balsa ([^`]+)`/g)].at(-1)?.[1]?.split(" ") ?? [];
+
+/** Runs the command that `advice` names and starts the nodes. Returns what announced the repair. */
+async function follow(advice: string, survivor: string): Promise<string> {
+  const command = commandIn(advice);
+  if (command[0] === "restore") {
+    const args = command.map((word) => (word === "BACKUP" ? pathOf("backup") : word));
+    for (const name of ALL) await nodes.wipe(name);
+    for (const name of ALL)
+      nodes.startWith(name, ["--name", name, "--peers", nodes.peersOf(ALL)], args);
+    return advice;
+  }
+  const args = command.includes("--data") ? command : [...command, "--data", pathOf(survivor)];
+  const preview = await balsa([], args);
+  const flags = /add (.+) to recover/.exec(preview.out)?.[1]?.split(" ");
+  if (flags === undefined) {
+    expect(commandIn(preview.err)[0], preview.err).toBe("restore");
+    return follow(preview.err, survivor);
+  }
+  expect(await balsa([], [...args, ...flags])).toMatchObject({ code: 0, err: "" });
+  for (const name of ALL.replace(survivor, "")) await nodes.wipe(name);
+  nodes.start(ALL);
+  return preview.out;
+}
+
+/** Follows the advice of node a. While c is intact, a must not recommend itself. */
+async function repair(victims: string): Promise<string> {
+  const wanted = victims === ALL ? /`balsa (recover|restore)/ : /`balsa recover`/;
+  const findAdvice = () =>
+    nodes
+      .node("a")
+      .log()
+      .split("\n")
+      .find((line) => wanted.test(line)) ?? null;
+  const advice = await eventually("node a to print a command", EVENT_MS_MAX, findAdvice);
+  await killAll();
+  return follow(advice, victims === ALL ? "a" : "c");
+}
+
+for (const kind of KINDS) {
+  test.each(["a", "ab", ALL])(`damage to ${kind.name} on %s`, async (victims) => {
+    prepare(kind, victims);
+    nodes.start(ALL);
+    const heals = kind.kept === undefined || victims.length === 1;
+    const announcement = heals ? "" : await repair(victims);
+    await nodes.settled(ALL);
+    const kept = victims === ALL ? (kind.kept ?? KEYS.length) : KEYS.length;
+    if (kept < KEYS.length) {
+      expect(announcement).toMatch(/are lost, even if they were acknowledged|loses the writes/);
+    }
+    for (const name of ALL) {
+      const client = nodes.client(name);
+      const items = await Promise.all(KEYS.map((key) => client.get(key, PATIENT)));
+      expect(items.flatMap((item) => item?.value ?? [])).toEqual(KEYS.slice(0, kept).map(valueFor));
+      expect((await client.set("after", name, PATIENT)).revision).toBeGreaterThan(lastRevision);
+    }
+  });
+}
