@@ -29,7 +29,8 @@ const SAMPLE_MIN = { ms: 500, chunks: 4, bytes: 256 * 1024 };
 /**
  * Measures an inbound link while a frame is incomplete. The sender has then queued more data, so
  * the time until the next chunk is spent on the link. The longest wait of a sample is left out,
- * because it can be a lost packet or a pause of either process.
+ * because it can be a lost packet or a pause of either process. A slow sample lasts as long as the
+ * backlog, so that the burst after such a pause does not look like a fast link.
  */
 export class BandwidthMeter {
   #sample: Sample | null = null;
@@ -67,7 +68,6 @@ export class BandwidthMeter {
       const bytesPerSecond = Math.ceil((1000 * (sample.bytes - sample.longest.bytes)) / ms);
       const isNarrow = bytesPerSecond < NARROW_BYTES_PER_SECOND;
       this.#narrow = isNarrow ? { bytesPerSecond, atMs: nowMs } : null;
-      this.#sample = null;
     }
   }
 }

@@ -48,7 +48,14 @@ test("a low bandwidth is reported until it is old or a large frame arrives quick
   expect(receive(500_000, [1])).toBeNull();
   receive(1_250, every10Ms);
   clock.advance(NARROW_REPORT_MS);
+  expect(meter.narrowBytesPerSecond).toBe(125_000);
+  clock.advance(1);
   expect(meter.narrowBytesPerSecond).toBeNull();
+});
+
+test("the burst after a pause does not hide a low bandwidth", () => {
+  const waitsMs = [...Array(60).fill(100), 3_000, ...Array(29).fill(0)];
+  expect(metering().receive(12_500, waitsMs)).toBeWithin(125_000, 200_000);
 });
 
 test("the typical round trip follows most of the last five", () => {

@@ -100,7 +100,12 @@ async function survive(cluster: Cluster, leader: NodeProcess, condition: Conditi
   await client.set("small", true);
   await expectDiagnosis(cluster, diagnosis);
 
-  const killed = cluster.node((await client.status()).leader.id);
+  const { id } = await eventually(
+    "a leader",
+    STEP_MS_MAX,
+    async () => (await client.status()).leader,
+  );
+  const killed = cluster.node(id);
   await killed.kill();
   const failoverMs = await write("after");
   await expectDiagnosis(cluster, diagnosis);
