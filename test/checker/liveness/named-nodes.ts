@@ -4,6 +4,7 @@ import type { SimulatedNode } from "../../../src/simulation/node/node";
 import { ENROLLMENT } from "../check-names";
 import { recoveryDelayMs } from "../conditions";
 import type { Run } from "../run";
+import { catchUpMs } from "./slow-hardware";
 
 /** Time for every node to enroll, catch up and be promoted, one after another. */
 const ENROLLED_MS_MAX = 60_000;
@@ -59,7 +60,9 @@ function awaitVoters(run: Run, nodes: readonly SimulatedNode[]): void {
       globalState.pendingOf(nodes).length === 0
     );
   };
-  if (cluster.runUntil(isSettled, ENROLLED_MS_MAX + recoveryDelayMs(run.scenario.setup))) return;
+  // Each node may need a snapshot of its own, one after another.
+  const slowMs = recoveryDelayMs(run.scenario.setup) + nodes.length * catchUpMs(run);
+  if (cluster.runUntil(isSettled, ENROLLED_MS_MAX + slowMs)) return;
   const ids = nodes.map(({ id, name, running }) => `${name} is ${running ? id : "no member"}`);
   const voters = globalState.configuration?.voters.map(({ id }) => id) ?? "none";
   cluster.violate(ENROLLMENT, `${ids.join(", ")}; the voters are ${voters}`);

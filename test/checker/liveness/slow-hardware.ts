@@ -84,7 +84,7 @@ function writeOf({ cluster }: Run, { host }: SimulatedNode, bytes: number) {
 }
 
 /** The time to send the largest snapshot, at one window of chunks per round trip. */
-function catchUpMs({ cluster, scenario }: Run): number {
+export function catchUpMs({ cluster, scenario }: Run): number {
   const { snapshotChunkBytes, snapshotChunksMax } = cluster.recipe.limits.window;
   const sizes = cluster.nodes.map((node) => inspect(node)?.context.snapshot?.byteLength ?? 0);
   const bytes = Math.max(...sizes);
