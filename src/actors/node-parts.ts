@@ -480,7 +480,7 @@ function effectRunner(options: NodeSettings, parts: CoreParts): EffectRunner {
   return new EffectRunner({
     log: options.log,
     projection: options.projection,
-    snapshots: options.snapshots,
+    snapshotter: parts.snapshotter,
     outbox: new Outbox(options.transport, options.limits),
     applier: parts.applier,
     changes: parts.changes,

@@ -15,7 +15,6 @@ import {
 } from "../../model/types";
 import type { KvReader } from "../../store/kv/kv-reader";
 import type { LogStore } from "../../store/ports";
-import type { SnapshotStore } from "../../store/snapshots/snapshot-files";
 import type { ProgressMonitor } from "../health/progress-monitor";
 import type { ReplicationLag } from "../health/replication-lag";
 import type { Transport } from "../links/transport";
@@ -27,6 +26,7 @@ import type { RoundClock } from "../raft/round-clock";
 import type { Reads } from "../requests/reads";
 import type { RequestTimings } from "../requests/request-timings";
 import type { SnapshotInstaller } from "../snapshots/snapshot-installer";
+import type { Snapshotter } from "../snapshots/snapshotter";
 import type { Applier } from "../state/applier";
 import type { Watches } from "../watches/watches";
 import type { Proposals } from "../writes/proposals";
@@ -58,7 +58,7 @@ export interface EffectRunnerOptions {
   readonly proposals: Proposals;
   readonly reads: Reads;
   readonly rounds: RoundClock;
-  readonly snapshots: SnapshotStore;
+  readonly snapshotter: Pick<Snapshotter, "readChunk">;
   readonly time: ClusterTime;
   readonly timings: RequestTimings;
   readonly watches: Pick<Watches, "count">;
@@ -147,19 +147,21 @@ export class EffectRunner {
     const { fullDisks, id } = host.context;
     if (outgoing.type === "AppendEntries") commitNotifier.onSent(to, outgoing.leaderCommit);
     const message = this.#attachPayload(outgoing);
+    if (message === null) return;
     const hasFreeSpace = !fullDisks.has(id);
     outbox.send(to, encodePeerMessageView({ kind: "raft", hasFreeSpace, message }));
   }
 
-  #attachPayload(outgoing: OutgoingRaftMessage): RaftMessage {
-    const { log, progress, projection, rounds, snapshots, time, watches } = this.#options;
+  #attachPayload(outgoing: OutgoingRaftMessage): RaftMessage | null {
+    const { log, progress, projection, rounds, snapshotter, time, watches } = this.#options;
     if (outgoing.type === "AppendEntriesReply" && outgoing.accepted) {
       const reportsWatches = watches.count > 0 && projection.level >= WATCH_REPORT_LEVEL;
       return reportsWatches ? { ...outgoing, hasWatches: true } : outgoing;
     }
     if (outgoing.type === "InstallSnapshot") {
       const { byteLength, ...header } = outgoing;
-      return { ...header, bytes: snapshots.read(header.snapshot, header.offset, byteLength) };
+      const bytes = snapshotter.readChunk(header.snapshot, header.offset, byteLength);
+      return bytes && { ...header, bytes };
     }
     if (outgoing.type !== "AppendEntries") return outgoing;
     const { leaderCommit, prevLogIndex, prevLogTerm, range, round, term, type } = outgoing;

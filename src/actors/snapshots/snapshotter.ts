@@ -19,7 +19,7 @@ import {
   type SnapshotInfo,
 } from "../../model/types";
 import type { KvReader } from "../../store/kv/kv-reader";
-import { type LogStore, NoSpaceError } from "../../store/ports";
+import { type LogStore, NoSpaceError, SnapshotDamagedError } from "../../store/ports";
 import type { SnapshotStore, SnapshotWriting } from "../../store/snapshots/snapshot-files";
 import type { Module } from "../raft/module";
 import type { Clock } from "../runtime/clock";
@@ -211,6 +211,34 @@ export class Snapshotter implements Module {
     }
     this.#waiters.push(settle);
     this.#requestNow();
+  }
+
+  /**
+   * Returns a chunk for a peer, or null while a damaged snapshot waits for its replacement. After
+   * that, zeros complete the old transfer: the peer rejects the file, and gets the newest one.
+   */
+  readChunk(info: SnapshotInfo, offset: number, byteLength: number): Uint8Array | null {
+    const { clock, logger, snapshots } = this.#options;
+    if (snapshots.isDamaged(info)) return this.#isNewestDamaged ? null : new Uint8Array(byteLength);
+    try {
+      return snapshots.readVerified(info, offset, byteLength);
+    } catch (error) {
+      if (!(error instanceof SnapshotDamagedError)) throw error;
+      const facts = { index: info.lastIndex, why: error.message };
+      logger("warn", "a snapshot is damaged and will be replaced; check the disk", facts);
+      // A snapshot rolls the log, which must not happen among the effects of a Raft step.
+      clock.defer(() => {
+        this.#reportApplied();
+        if (this.#isNewestDamaged) this.#machine?.send({ type: "snapshot.damaged" });
+      });
+      return null;
+    }
+  }
+
+  get #isNewestDamaged(): boolean {
+    const { snapshots } = this.#options;
+    const [newest] = snapshots.published;
+    return newest !== undefined && snapshots.isDamaged(newest);
   }
 
   /** Reports the applied index first, so that the snapshot includes all earlier writes. */

@@ -89,6 +89,8 @@ export interface SnapshotterContext {
   readonly settings: Omit<SnapshotterInput, "lastSnapshot" | "recoveredLogBytes">;
   /** The newest local snapshot, with index 0 if none. Invariant: `last.index <= appliedIndex`. */
   readonly last: TakenSnapshot;
+  /** Whether the file of `last` is damaged, so that a snapshot is due even without new entries. */
+  readonly isLastDamaged: boolean;
   readonly appliedIndex: LogIndex;
   /** Bytes appended to the log since startup, as of the last `applied` event. */
   readonly logBytes: number;
@@ -119,6 +121,8 @@ export type SnapshotterEvent =
   | { readonly type: "snapshot.synced" }
   | { readonly type: "snapshot.published"; readonly snapshot: TakenSnapshot }
   | { readonly type: "log.cut" }
+  /** The newest snapshot failed its verification while it was sent to a peer. */
+  | { readonly type: "snapshot.damaged" }
   /** The leader's snapshot has replaced this node's state. */
   | { readonly type: "snapshot.installed"; readonly snapshot: TakenSnapshot }
   | { readonly type: "room.lacking" };
@@ -156,14 +160,14 @@ const DELAY_MS_MAX = 2 ** 31 - 1;
 const hasNewEntries = ({ appliedIndex, last }: SnapshotterContext): boolean =>
   appliedIndex > last.index;
 
-/** Whether the next snapshot is due, by the applied entries or by the log's bytes. */
+/** Whether the next snapshot is due, by the applied entries, the log's bytes or damage. */
 export function isDue(context: SnapshotterContext): boolean {
   const { appliedIndex, last, logBytes, logBytesAtLast, settings } = context;
   const spacing = entriesBetween(settings.snapshotEntries, last.parts);
   const isReached =
     appliedIndex >= dueIndexAfter(last.index, spacing, settings.phase) ||
     logBytes >= logBytesAtLast + dueBytes(settings.snapshotBytesMin, last);
-  return hasNewEntries(context) && isReached;
+  return context.isLastDamaged || (hasNewEntries(context) && isReached);
 }
 
 /**
@@ -180,6 +184,7 @@ export function initialContext({ input }: { input: SnapshotterInput }): Snapshot
   return {
     settings,
     last,
+    isLastDamaged: false,
     appliedIndex: last.index,
     logBytes: 0,
     logBytesAtLast: -Math.max(recoveredLogBytes, byteOffset),
@@ -201,11 +206,13 @@ export const snapshotterSetup = setup({
     alignDelay: ALIGN_DELAY_MS,
     interval: ({ context }) => Math.min(context.waitMs, DELAY_MS_MAX),
     roomDelay: ({ context }) =>
-      Math.min(Math.max(context.settings.intervalMs, NO_SPACE_DELAY_MS_MIN), DELAY_MS_MAX),
+      context.isLastDamaged
+        ? NO_SPACE_DELAY_MS_MIN
+        : Math.min(Math.max(context.settings.intervalMs, NO_SPACE_DELAY_MS_MIN), DELAY_MS_MAX),
   },
   guards: {
     isDue: ({ context }) => isDue(context),
-    hasNews: ({ context }) => hasNewEntries(context),
+    hasNews: ({ context }) => context.isLastDamaged || hasNewEntries(context),
     isAligned: ({ context }) => context.appliedIndex >= context.rolledIndex,
   },
   actions: {
@@ -222,10 +229,11 @@ export const snapshotterSetup = setup({
       logBytesAtThis: context.logBytes,
       rolledIndex: context.logIndex,
     })),
+    noteDamaged: assign({ isLastDamaged: true }),
     waitWholeInterval: assign(({ context }) => ({ waitMs: context.settings.intervalMs })),
     notePublished: assign(({ context, event }) =>
       event.type === "snapshot.published"
-        ? { last: event.snapshot, logBytesAtLast: context.logBytesAtThis }
+        ? { last: event.snapshot, isLastDamaged: false, logBytesAtLast: context.logBytesAtThis }
         : {},
     ),
     /** The installed snapshot covers the whole log so far. */
@@ -233,6 +241,7 @@ export const snapshotterSetup = setup({
       event.type === "snapshot.installed"
         ? {
             last: event.snapshot,
+            isLastDamaged: false,
             appliedIndex: logIndex(Math.max(context.appliedIndex, event.snapshot.index)),
             logBytesAtLast: context.logBytes,
           }

@@ -28,6 +28,7 @@ const whileWriting = {
   },
   "room.lacking": { target: "resting", actions: ["abandonSnapshot", "answerNoRoom"] },
   applied: { actions: "noteApplied" },
+  "snapshot.damaged": { actions: "noteDamaged" },
   ...ignoring("snapshot.requested", "log.cut"),
 } as const;
 
@@ -55,6 +56,7 @@ export const snapshotterMachine = snapshotterSetup.createMachine({
       on: {
         applied: { actions: "noteApplied" },
         "snapshot.requested": onRequest,
+        "snapshot.damaged": { target: "snapshotting", actions: "noteDamaged" },
         "snapshot.installed": { actions: "noteInstalled" },
         ...ignoreProgressEvents,
       },
@@ -113,11 +115,12 @@ export const snapshotterMachine = snapshotterSetup.createMachine({
         "log.cut": { target: "idle", actions: "answerPublished" },
         "snapshot.installed": { target: "idle", actions: ["noteInstalled", "answerPublished"] },
         applied: { actions: "noteApplied" },
+        "snapshot.damaged": { actions: "noteDamaged" },
         ...ignoring("snapshot.requested", "snapshot.written", "snapshot.synced"),
         ...ignoring("snapshot.published", "room.lacking"),
       },
     },
-    /** The disk was full. Only a client request triggers a retry before the delay ends. */
+    /** The disk was full. Only a request or damage triggers a retry before the delay ends. */
     resting: {
       after: {
         roomDelay: [{ guard: "hasNews", target: "snapshotting" }, { target: "idle" }],
@@ -125,6 +128,7 @@ export const snapshotterMachine = snapshotterSetup.createMachine({
       on: {
         applied: { actions: "noteApplied" },
         "snapshot.requested": onRequest,
+        "snapshot.damaged": { target: "snapshotting", actions: "noteDamaged" },
         "snapshot.installed": { target: "idle", actions: "noteInstalled" },
         ...ignoreProgressEvents,
       },

@@ -1,4 +1,5 @@
 /** Manages the snapshots of a data directory: publishing, writing and receiving them. */
+
 import { assert } from "../../base/assert";
 import { freeBuffer } from "../../base/bytes";
 import { FatalError, StartupError } from "../../model/errors";
@@ -13,6 +14,7 @@ import { withReserve } from "../directory/reserve";
 import type { KvProjection } from "../kv/kv-projection";
 import type { StateView } from "../kv/state-view";
 import { type FileSystem, SnapshotDamagedError, type SnapshotHead } from "../ports";
+import { RunningChecksum } from "./running-checksum";
 import { keepOnly, SnapshotFile, snapshotName } from "./snapshot-file";
 import { type BlockLimits, encodeSnapshot } from "./snapshot-format";
 import { type LoadedSnapshot, loadSnapshot, SnapshotLoader } from "./snapshot-loader";
@@ -39,6 +41,8 @@ export type SnapshotReceiving = Pick<SnapshotReceiver, keyof SnapshotReceiver>;
 export class SnapshotFiles {
   readonly #options: SnapshotFilesOptions;
   #published: readonly SnapshotInfo[];
+  #damaged: readonly SnapshotInfo[] = [];
+  readonly #checksums = new WeakMap<SnapshotInfo, RunningChecksum>();
   /** Returns true to keep an old snapshot that is still being sent to a peer. */
   isNeeded: (info: SnapshotInfo) => boolean = () => false;
 
@@ -94,21 +98,59 @@ export class SnapshotFiles {
 
   /** Reads `byteLength` bytes of a published snapshot, or fewer at the end of the file. */
   read(info: SnapshotInfo, offset: number, byteLength: number): Uint8Array {
-    const isPublished = this.#published.some((published) => isSameSnapshot(published, info));
-    assert(isPublished, "only a published snapshot is read");
     const { fileSystem, onFatal } = this.#options;
-    const name = snapshotName(info);
+    const name = snapshotName(this.#findPublished(info));
     try {
-      const file = fileSystem.open(name, { create: false });
-      try {
-        return file.read(offset, byteLength);
-      } finally {
-        file.close();
-      }
+      return this.#readFile(name, offset, byteLength);
     } catch (error) {
       const fatal = readFailed(fileSystem.describe(name), error);
       onFatal(fatal);
       throw fatal;
+    }
+  }
+
+  /**
+   * Reads a chunk for a peer, and verifies the file along the way. Throws `SnapshotDamagedError`.
+   * A damaged file stays in place until the next snapshot is published.
+   */
+  readVerified(info: SnapshotInfo, offset: number, byteLength: number): Uint8Array {
+    const published = this.#findPublished(info);
+    const checksum = this.#checksums.get(published) ?? new RunningChecksum(info);
+    this.#checksums.set(published, checksum);
+    let chunk: Uint8Array;
+    try {
+      chunk = this.#readFile(snapshotName(info), offset, byteLength);
+    } catch (error) {
+      throw this.#markDamaged(info, `the disk refused a read: ${error}`);
+    }
+    if (chunk.length < byteLength) throw this.#markDamaged(info, "the file is truncated");
+    if (!checksum.add(offset, chunk)) throw this.#markDamaged(info, "checksum mismatch");
+    return chunk;
+  }
+
+  /** Whether `readVerified` has found damage in this snapshot, which may be removed by now. */
+  isDamaged(info: SnapshotInfo): boolean {
+    return this.#damaged.some((damaged) => isSameSnapshot(damaged, info));
+  }
+
+  #markDamaged(info: SnapshotInfo, reason: string): SnapshotDamagedError {
+    this.#damaged = [...this.#damaged, info];
+    const path = this.#options.fileSystem.describe(snapshotName(info));
+    return new SnapshotDamagedError(`${path}: ${reason}`);
+  }
+
+  #findPublished(info: SnapshotInfo): SnapshotInfo {
+    const published = this.#published.find((one) => isSameSnapshot(one, info));
+    assert(published !== undefined, "only a published snapshot is read");
+    return published;
+  }
+
+  #readFile(name: string, offset: number, byteLength: number): Uint8Array {
+    const file = this.#options.fileSystem.open(name, { create: false });
+    try {
+      return file.read(offset, byteLength);
+    } finally {
+      file.close();
     }
   }
 
@@ -131,15 +173,21 @@ export class SnapshotFiles {
 
   #publish(file: SnapshotFile, info: SnapshotInfo, kept: readonly SnapshotInfo[]): void {
     const newest = this.#published[0];
-    assert(!newest || newest.lastIndex < info.lastIndex, "snapshots never go backwards");
+    // The rename replaces a damaged file of the same entry atomically.
+    const isRewrite = newest?.lastIndex === info.lastIndex && this.isDamaged(newest);
+    assert(
+      !newest || isRewrite || newest.lastIndex < info.lastIndex,
+      "snapshots never go backwards",
+    );
     file.publish(info);
+    this.#damaged = this.#damaged.filter((damaged) => !isSameSnapshot(damaged, info));
     this.#published = kept;
     this.#removeOthers();
   }
 
-  /** Returns the newest snapshots including `newest`, plus any that are being sent to a peer. */
+  /** Returns the newest intact snapshots including `newest`, plus any that are being sent. */
   #selectRetained(newest: SnapshotInfo): readonly SnapshotInfo[] {
-    const all = [newest, ...this.#published];
+    const all = [newest, ...this.#published.filter((info) => !this.isDamaged(info))];
     return all.filter(
       (info, position) => position < this.#options.snapshotsKept || this.isNeeded(info),
     );
