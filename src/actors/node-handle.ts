@@ -2,6 +2,7 @@
  * The interface of a node, and all that the service may use of it. Writes go to the leader. Reads
  * are served from this node's copy of the state.
  */
+
 import { type AccessTable, ANONYMOUS } from "../model/access";
 import type { CommandResult } from "../model/command";
 import {
@@ -10,6 +11,7 @@ import {
   forbidden,
   notEnabled,
   RequestError,
+  resultMismatch,
   shuttingDown,
   timedOut,
 } from "../model/errors";
@@ -30,6 +32,7 @@ import { getRequestRules, REQUEST_KINDS } from "../model/request-kinds";
 import type { Holder, Release } from "../model/shares";
 import { NO_ACCOUNT, revision, type SnapshotInfo } from "../model/types";
 import type { Watch, WatchRequest, WatchSink } from "../model/watch";
+import { isResultOf } from "../store/kv/txn-results";
 import type { NodeSettings } from "./node-options";
 import type { NodeParts } from "./node-parts";
 import { formatNodes } from "./runtime/phrases";
@@ -188,6 +191,7 @@ export class NodeHandle {
     }
     this.#commit(request, context, (result) => {
       if (result instanceof RequestError) done(result);
+      else if (!isResultOf(command, result)) done(resultMismatch());
       else if (projection.mustApplyFirst(command, result)) {
         const respond = () =>
           this.parts.reader.txnResults(request, result, done, context.requester);

@@ -184,3 +184,9 @@ export class FatalError extends Error {
 /** Whether a read failed because this node could not confirm that its state is current. */
 export const isCutOff = (error: unknown): error is RequestError =>
   error instanceof RequestError && (error.code === "no_leader" || error.code === "timeout");
+
+/** The result of a write contradicts its command or this node's state. */
+export const resultMismatch = (): RequestError =>
+  outcomeUnknown(
+    "the leader's result does not match this node's state; retry with the same idempotency key",
+  );

@@ -9,6 +9,7 @@ import {
   invalidRevision,
   outcomeUnknown,
   RequestError,
+  resultMismatch,
   shuttingDown,
   timedOut,
 } from "../../model/errors";
@@ -40,7 +41,12 @@ import { decideReadOnly } from "../../store/kv/read-only-txn";
 import type { ReadView } from "../../store/kv/read-view";
 import { findKey, findRange, type KeyRange } from "../../store/kv/reads";
 import { measureUsage } from "../../store/kv/state-usage";
-import { findTxnResult, needsState, resultWithoutState } from "../../store/kv/txn-results";
+import {
+  findTxnResult,
+  needsState,
+  ResultMismatchError,
+  resultWithoutState,
+} from "../../store/kv/txn-results";
 import type { ClusterTime } from "../raft/cluster-time";
 import type { Module } from "../raft/module";
 import type { RoundClock } from "../raft/round-clock";
@@ -172,13 +178,14 @@ export class StateReader implements Module {
       return;
     }
     const view = this.#options.projection.openRead(this.#options.time.timeMs);
-    const finish: Done<TxnResponse> = (result) => {
-      if (!(result instanceof RequestError)) done(result);
+    const finish: Done<TxnResponse | null> = (result) => {
+      if (result === null) done(resultMismatch());
+      else if (!(result instanceof RequestError)) done(result);
       else if (summarize(command).isReadOnly) done(resultsUnread());
       else done(resultWithoutState(command, stored));
     };
     this.#runner.readWriteResults(
-      { view, work: searchTxn(view, request, stored) },
+      { view, work: searchCommitted(view, request, stored) },
       finish,
       requester,
     );
@@ -384,4 +391,18 @@ function* searchTxn(
   const decision = stored ?? (yield* decideReadOnly(view, command));
   const found = yield* findTxnResult(view, command, decision, resultsBytesMax);
   return { ...found, load: (isLazy, release) => ({ ...found.load(isLazy), release }) };
+}
+
+/** Finds null if the history contradicts `stored`. The comparison of states stops the wrong node. */
+function* searchCommitted(
+  view: ReadView,
+  request: TxnRequest,
+  stored: CommandResult,
+): Sliced<Found<TxnResponse | null>> {
+  try {
+    return yield* searchTxn(view, request, stored);
+  } catch (error) {
+    if (!(error instanceof ResultMismatchError)) throw error;
+    return { byteLength: 0, itemCount: 0, load: () => null };
+  }
 }

@@ -1,5 +1,4 @@
 /** Converts the results of rejected commands to errors. */
-import { AssertionError } from "../../base/assert";
 import type { CommandResult, Rejection } from "../../model/command";
 import {
   compacted,
@@ -9,6 +8,7 @@ import {
   overloaded,
   type RequestError,
   refused,
+  resultMismatch,
 } from "../../model/errors";
 import type { TxnRefusal } from "../../model/txn";
 import type { Revision } from "../../model/types";
@@ -23,7 +23,7 @@ export function unwrapResult<Kind extends CommandResult["kind"]>(
   if (hasKind(kind, result)) return result;
   if (result.kind === "refused" || result.kind === "idempotencyMismatch")
     throw rejectionError(result);
-  throw new AssertionError(`a command has the unexpected result ${result.kind}`);
+  throw resultMismatch();
 }
 
 /** Returns the error for a command that the state machine rejected. */

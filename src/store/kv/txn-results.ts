@@ -30,6 +30,8 @@ import type {
   Txn,
 } from "../../model/txn";
 import { type Key, type Revision, revision } from "../../model/types";
+import type { ItemFields } from "./item-bytes";
+import { NO_SLOT } from "./item-memory";
 import { type MovePlan, planMoves } from "./move-plan";
 import type { ReadView } from "./read-view";
 import { findKey, findRange, type KeyRange, versionAt } from "./reads";
@@ -46,6 +48,35 @@ export interface FoundTxn {
   /** With `isLazy`, each item is copied when it is accessed. */
   load(isLazy: boolean): TxnResult | Rejection;
 }
+
+/** This node's history contradicts a result, so its memory or that of the sender is corrupt. */
+export class ResultMismatchError extends Error {
+  override readonly name = "ResultMismatchError";
+}
+
+/** Whether a result has a shape that this transaction can produce. The functions below assume it. */
+export function isResultOf(txn: Txn, stored: CommandResult): boolean {
+  if (stored.kind !== "txn") return OTHER_RESULT_KINDS.has(stored.kind);
+  if (txn.isSingleKey === true) return true;
+  let digits = 0;
+  let numbers = 0;
+  const visit = ({ failure, success }: Txn): void => {
+    for (const operation of stored.path[digits++] === "1" ? success : failure) {
+      if (operation.op === "txn") visit(operation);
+      else if (hasStoredResult(operation)) numbers++;
+    }
+  };
+  visit(txn);
+  return digits === stored.path.length && numbers === (stored.returned?.length ?? 0);
+}
+
+const OTHER_RESULT_KINDS: ReadonlySet<CommandResult["kind"]> = new Set([
+  "set",
+  "deleted",
+  "preconditionFailed",
+  "refused",
+  "idempotencyMismatch",
+]);
 
 /** Returns the result of a transaction without reading the state. Its `results` may be null. */
 export function resultWithoutState(txn: Txn, stored: CommandResult): TxnResult | Rejection {
@@ -94,6 +125,7 @@ const storedResult = (
 /**
  * Turns the stored result of a transaction, which may come from another node, into the one that its
  * caller gets. `results` is null if they exceed `bytesMax`, or if the view lacks their revisions.
+ * Throws `ResultMismatchError`, but `load` does not.
  */
 export function* findTxnResult(
   view: ReadView,
@@ -105,7 +137,8 @@ export function* findTxnResult(
   const bare = () => withoutItems(resultWithoutState(txn, stored));
   if (stored.kind !== "txn" || view.state.lastIndex < stored.index) return bare();
   const before = revision(stored.revision - (stored.changes > 0 ? 1 : 0));
-  if (stored.revision > view.revision || !view.include(before)) return bare();
+  if (stored.revision > view.revision) throw new ResultMismatchError();
+  if (!view.include(before)) return bare();
   const write = findSingleWrite(txn);
   if (write !== null) {
     if (hasWritten(txn, stored)) return bare();
@@ -302,9 +335,7 @@ export class StepReader {
   *#put({ key, wantsPrevious }: PutOperation): Sliced<Loader> {
     const found = wantsPrevious ? yield* this.#find({ key, end: null }) : null;
     this.#addWrite({ key, end: null });
-    const { state } = this.view;
-    const slot = versionAt(state, key, state.versions.idOf(key), this.stored.revision);
-    const { version } = state.versions.open(slot);
+    const { version } = this.#openWritten(key);
     return (isLazy) => {
       const previous = found === null ? NONE : itemsOf(found, isLazy);
       if (!isLazy) return { op: "put", version, previous: previous.at(0) ?? null };
@@ -325,6 +356,7 @@ export class StepReader {
     const found =
       isLast && !wantsPrevious ? null : yield* this.#find({ key, end, limit, countsAll: true });
     const deleted = found?.count ?? this.#deletedLeft;
+    if (deleted < 0) throw new ResultMismatchError();
     this.#deletedLeft -= deleted;
     this.#addWrite({ key, end });
     return (isLazy) => {
@@ -342,6 +374,7 @@ export class StepReader {
   *#move({ moves, next }: MovePlan): Sliced<Loader> {
     const loaders: (() => MovedKey)[] = [];
     for (const { from, lookup, to } of moves) {
+      this.#openWritten(to);
       const item = this.#findKey(to, this.stored.revision);
       const found = lookup === null ? null : this.#findKey(lookup, this.#before);
       loaders.push(() => ({ from, item: onlyItem(item), lookup: found && onlyItem(found) }));
@@ -355,6 +388,17 @@ export class StepReader {
       const moved = isLazy ? new LazySequence(loaders.length, load) : loaders.map((one) => one());
       return { op: "move", moved, next };
     };
+  }
+
+  /** Opens the version that the transaction wrote, according to its result. */
+  #openWritten(key: Key): ItemFields {
+    const { state } = this.view;
+    const { revision: at } = this.stored;
+    const slot = versionAt(state, key, state.versions.idOf(key), at);
+    if (slot === NO_SLOT || state.versions.revisionOf(slot) !== at) throw new ResultMismatchError();
+    const item = state.versions.open(slot);
+    if (item.isTombstone) throw new ResultMismatchError();
+    return item;
   }
 
   #findKey(key: Key, at: Revision): KeyRange {

@@ -1,4 +1,5 @@
 /** Tests the results and summaries of transactions. */
+
 import { expect, test } from "bun:test";
 import {
   ALWAYS,
@@ -10,6 +11,7 @@ import {
 } from "../../../src/model/single-key";
 import { summarize } from "../../../src/model/txn-summary";
 import { KvProjection } from "../../../src/store/kv/kv-projection";
+import { isResultOf } from "../../../src/store/kv/txn-results";
 import { buildTxnResult } from "../../support/projection-reads";
 import { AppliedLog, text } from "./applied-log";
 
@@ -77,5 +79,14 @@ test("only an unconditional set of one key reads nothing", () => {
   expect(summarize(setTxn("a", value, ALWAYS, 9)).reads).toEqual([]);
   for (const one of [setTxn("a", value, IF_ABSENT), deleteTxn("a"), txn([], [put("a")])]) {
     expect(summarize(one).reads).toMatchObject([{ key: "a", end: null }]);
+  }
+});
+
+test("rejects a result whose kind, path or numbers do not fit the transaction", () => {
+  const one = txn([], [txn([], [put("b")])]);
+  const stored = store().apply(one);
+  expect(isResultOf(one, stored)).toBe(true);
+  for (const wrong of [{ kind: "granted" }, { path: "1" }, { path: "01" }, { returned: [1] }]) {
+    expect(isResultOf(one, { ...stored, ...wrong })).toBe(false);
   }
 });
