@@ -40,6 +40,7 @@ export const ACKNOWLEDGED_IS_DURABLE = "acknowledged is durable";
 export const SNAPSHOT_MATCHES_LOG = "snapshot matches the log";
 export const DURABLE_IMAGE = "durable image";
 export const RECOVERY_KEEPS_DATA = "recovery keeps durable data";
+export const SENT_SNAPSHOT_VERIFIED = "sent snapshots are verified";
 export const OLDER_SNAPSHOT_COVERED = "log covers the older snapshot";
 export const QUARANTINE = "quarantine";
 export const TRUSTED_DISKS = "trusted disks";

@@ -26,6 +26,7 @@ import { upgrade } from "./actions/upgrade";
 import { useAccount } from "./actions/use-account";
 import { wrongClock } from "./actions/wrong-clock";
 import { drawConditions } from "./conditions";
+import { drawDamage } from "./draw-damage";
 import { drawLimits } from "./draw-limits";
 import { drawNaming, drawNamingActions } from "./draw-naming";
 import type {
@@ -99,6 +100,7 @@ export function drawScenario(seed: string): Scenario {
   );
   all.push(...drawJobEdits(random.fork("job edits"), { setup, id: all.length }, pace));
   all.push(...drawSometimes(movers, random.fork("movers"), { setup, id: all.length }, pace));
+  all.push(...drawDamage(random.fork("damage"), { setup, id: all.length }, pace.durationMs));
   return {
     seed,
     setup,

@@ -92,6 +92,7 @@ export interface ActionKind<Params extends object = object> {
   readonly name: string;
   readonly group:
     | "fault"
+    | "damage"
     | "command"
     | "coordination"
     | "churn"

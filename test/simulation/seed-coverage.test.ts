@@ -25,7 +25,10 @@ for (const [name, has] of Object.entries(FEATURES)) {
   });
 }
 
-test.each(["corruptDisk", "rollBackDisk"])("the fixed seeds draw %s for named nodes", (kind) => {
-  const actions = SEEDS.flatMap((seed) => drawScenario(seed).actions);
-  expect(actions.some((action) => action.kind === kind)).toBe(true);
-});
+test.each(["corruptDisk", "rollBackDisk", "damageMajority", "decaySnapshot", "corruptCompared"])(
+  "the fixed seeds draw %s",
+  (kind) => {
+    const actions = SEEDS.flatMap((seed) => drawScenario(seed).actions);
+    expect(actions.some((action) => action.kind === kind)).toBe(true);
+  },
+);

@@ -1,4 +1,5 @@
 /** Every kind of action. A new fault or command is a file and a line here. */
+
 import type { ActionKind } from "../scenario";
 import { addMember } from "./add-member";
 import { apiBatch } from "./api-batch";
@@ -10,12 +11,15 @@ import { clientFault } from "./client-fault";
 import { clog } from "./clog";
 import { compactHistory } from "./compact-history";
 import { concurrentChanges } from "./concurrent-changes";
+import { corruptCompared } from "./corrupt-compared";
 import { corruptMemory } from "./corrupt-memory";
 import { crash } from "./crash";
 import { crashAll } from "./crash-all";
 import { crashWithin } from "./crash-within";
 import { cutTail } from "./cut-tail";
 import { corruptDisk, rollBackDisk } from "./damage-disk";
+import { damageMajority } from "./damage-majority";
+import { decaySnapshot } from "./decay-snapshot";
 import { degradeNetwork } from "./degrade-network";
 import { distrust } from "./distrust";
 import { editJobs } from "./edit-jobs";
@@ -127,6 +131,9 @@ export const actionKinds: readonly ActionKind[] = [
   changePeers,
   corruptDisk,
   rollBackDisk,
+  damageMajority,
+  decaySnapshot,
+  corruptCompared,
   changeRights,
   useAccount,
   apiRequest,

@@ -1,6 +1,7 @@
-import type { Running } from "../../../src/simulation/node/node";
+import type { SimulatedNode } from "../../../src/simulation/node/node";
 import { snapshotName } from "../../../src/store/snapshots/snapshot-file";
 import { type BitFlip, drawBitFlip } from "../environment/bit-flip";
+import type { Run } from "../run";
 import type { ActionKind } from "../scenario";
 
 /**
@@ -13,15 +14,23 @@ export const rotSnapshot: ActionKind<BitFlip> = {
   draw: drawBitFlip,
   perform(run, { node, place, bit, downMs }) {
     const victim = run.target(node);
-    const [newest] = victim.running?.snapshots.published ?? [];
-    if (!victim.running || newest === undefined) return;
-    if (!isReplaceable(victim.running) && !run.allowForgetting(victim, "snapshot")) return;
+    if (!rotNewestSnapshot(run, victim, { place, bit })) return;
     victim.kill();
-    const offset = Math.floor(place * newest.byteLength);
-    run.rot(victim, snapshotName(newest), { offset, bit });
     run.later(downMs, () => victim.boot());
   },
 };
 
-const isReplaceable = ({ log, snapshots }: Running): boolean =>
-  log.baseIndex <= (snapshots.published[1]?.lastIndex ?? 0);
+/** Flips a bit in the newest snapshot of a running node. Returns whether it did. */
+export function rotNewestSnapshot(
+  run: Run,
+  victim: SimulatedNode,
+  { bit, place }: Pick<BitFlip, "bit" | "place">,
+): boolean {
+  const [newest, older] = victim.running?.snapshots.published ?? [];
+  if (!victim.running || newest === undefined) return false;
+  const hasFallback = older !== undefined && !run.rottenOf(victim).has(snapshotName(older));
+  const isReplaceable = victim.running.log.baseIndex <= (hasFallback ? older.lastIndex : 0);
+  if (!isReplaceable && !run.allowForgetting(victim, "snapshot")) return false;
+  run.rot(victim, snapshotName(newest), { offset: Math.floor(place * newest.byteLength), bit });
+  return true;
+}

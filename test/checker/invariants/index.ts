@@ -37,6 +37,7 @@ import { readIndexRule } from "./read-index";
 import { readRounds } from "./read-rounds";
 import { recoveryKeeps } from "./recovery-keeps";
 import { removal } from "./removal";
+import { sentSnapshots } from "./sent-snapshots";
 import { snapshotMatchesLog } from "./snapshot-matches-log";
 import { stalenessBound } from "./staleness-bound";
 import { stateMachineSafety } from "./state-machine-safety";
@@ -85,6 +86,7 @@ export const invariants: readonly Invariant[] = [
   reachedPeers,
   recoveryKeeps,
   olderSnapshot,
+  sentSnapshots,
   durableImage,
   noUnexpectedStop,
   membersOnly,

@@ -79,6 +79,7 @@ import { revisionWithoutAChange } from "./revision-without-a-change";
 import { sessionMutants } from "./sessions";
 import { slowHardwareMutants } from "./slow-hardware";
 import { snapshotNeverSent } from "./snapshot-never-sent";
+import { spreadingDamageMutants } from "./spreading-damage";
 import { stalePreVotesIgnored } from "./stale-pre-votes-ignored";
 import { staleReplies } from "./stale-replies";
 import { stallMutants } from "./stalls";
@@ -195,6 +196,7 @@ export const mutants: readonly Mutant[] = [
   ...moveMutants,
   ...jobEditMutants,
   ...alarmMutants,
+  ...spreadingDamageMutants,
   readsBeforeTheTransaction,
   revisionWithoutAChange,
   refusedAfterAWrite,
