@@ -34,7 +34,8 @@ const { values } = parseArgs({
 /** Prints a usage error and exits. */
 function exitWithUsage(reason: string): never {
   console.error(
-    `${reason}\nusage: npm run simulate -- --seed N | --seeds N [--from K] [--shrink N] | --mutants`,
+    `${reason}\nusage: npm run simulate -- ` +
+      "--seed N | --seeds N [--from K] [--shrink N] | --mutants",
   );
   process.exit(2);
 }

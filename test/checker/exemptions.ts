@@ -26,7 +26,7 @@ export const EXEMPTIONS = {
   unmarkedTail: "Disks that ignore syncs",
   /** No bit flips after the last mark, and the power stays on until a needed mark is synced. */
   unmarkedDamage: "Corruption combined with a power failure",
-  /** The state and the responses of a node with a flipped bit are not checked until its deadline. */
+  /** The state and responses of a node with a flipped bit are not checked until its deadline. */
   corruptNode: "Corrupt memory before it is detected",
   /** A wrong result of such a node counts as a lost response, also if a follower passes it on. */
   corruptResult: "Corrupt memory before it is detected",
@@ -62,7 +62,7 @@ export const STOP_CODES = {
 } as const satisfies Record<string, readonly (FatalErrorCode | StartupErrorCode)[]>;
 export type Fault = keyof typeof STOP_CODES;
 
-/** What a disk has lost: the log's tail, a part of the log or of a snapshot, or any of its files. */
+/** What a disk has lost: the log's tail, a part of the log or of a snapshot, or any file. */
 export type Loss = Extract<Fault, "tail" | "log" | "snapshot" | "anything">;
 
 interface AllowedStop {

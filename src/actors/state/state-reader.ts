@@ -393,7 +393,7 @@ function* searchTxn(
   return { ...found, load: (isLazy, release) => ({ ...found.load(isLazy), release }) };
 }
 
-/** Finds null if the history contradicts `stored`. The comparison of states stops the wrong node. */
+/** Finds null if the history contradicts `stored`. The state comparison stops the wrong node. */
 function* searchCommitted(
   view: ReadView,
   request: TxnRequest,

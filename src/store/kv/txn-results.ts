@@ -54,7 +54,7 @@ export class ResultMismatchError extends Error {
   override readonly name = "ResultMismatchError";
 }
 
-/** Whether a result has a shape that this transaction can produce. The functions below assume it. */
+/** Whether a result has a shape that this transaction can produce. The code below assumes it. */
 export function isResultOf(txn: Txn, stored: CommandResult): boolean {
   if (stored.kind !== "txn") return OTHER_RESULT_KINDS.has(stored.kind);
   if (txn.isSingleKey === true) return true;
