@@ -20,7 +20,10 @@ export interface ClientOptions extends Certificates, EventOptions {
   readonly token?: string | undefined;
   /** The timeout of a call, including retries. Default: 10 s. */
   readonly timeoutMs?: number | undefined;
-  /** The timeout of one attempt, after which the client tries another endpoint. Default: 2 s. */
+  /**
+   * The timeout of one attempt, after which the client tries another endpoint. Default: 2 s, and
+   * longer when a call returns to a node that has reported `timeout`.
+   */
   readonly tryTimeoutMs?: number | undefined;
   /**
    * How long a call retries while no node is reachable. Default: the call's whole timeout, so that

@@ -27,6 +27,7 @@ import { type Emit, type EventOptions, emitter } from "../model/events";
 import {
   BACKOFF_MS_MAX,
   BACKOFF_MS_MIN,
+  SERVER_TIMEOUT_MS_MAX,
   TIMEOUT_MS_DEFAULT,
   TIMEOUT_MS_MAX,
   TRY_MS_MIN,
@@ -44,6 +45,8 @@ export interface CallLimits {
   readonly timeoutMs: number;
   /** The timeout of one attempt. */
   readonly tryTimeoutMs: number;
+  /** How far that timeout grows on a slow cluster. */
+  readonly tryTimeoutMsMax: number;
   /** How long a call retries while no node is reachable. */
   readonly unreachableTimeoutMs: number;
 }
@@ -79,7 +82,8 @@ export function createCalls(options: ClientOptions): Calls {
   const support = new EndpointSupport(runtime);
   const isBatching = Boolean(options.batching ?? true);
   const endpoints = new Endpoints(options.endpoints, certificates === null ? "http" : "https");
-  const limits = { timeoutMs, tryTimeoutMs, unreachableTimeoutMs };
+  const tryTimeoutMsMax = options.tryTimeoutMs ?? SERVER_TIMEOUT_MS_MAX;
+  const limits = { timeoutMs, tryTimeoutMs, tryTimeoutMsMax, unreachableTimeoutMs };
   const leaderSearch = new LeaderSearch(attempts, endpoints);
   const senders = {
     attempts,
@@ -194,7 +198,8 @@ export class Calls {
       tried = retries.describeAttempt(current, this.proxyOf(current));
       sentAtMs = this.runtime.nowMs();
       const remainingMs = deadline.endsAtMs - sentAtMs;
-      return { attemptMs: this.attemptTimeoutMs(call, remainingMs, hasWaited), tried };
+      const factor = retries.timeoutFactorOf(current);
+      return { attemptMs: this.attemptTimeoutMs(call, remainingMs, hasWaited, factor), tried };
     };
     for (;;) {
       if (call.probe !== undefined) await this.moveToHealthyNode(call.probe, retries, deadline);
@@ -279,13 +284,15 @@ export class Calls {
     { isLong }: Call<unknown>,
     remainingMs: number,
     hasWaited: boolean,
+    factor = 1,
   ): number {
     if (isLong) return Math.max(1, remainingMs);
     const shareMs =
       hasWaited || this.endpoints.all.length === 1
         ? remainingMs
         : Math.max(Math.min(remainingMs, TRY_MS_MIN), remainingMs / 2);
-    return Math.max(1, Math.min(shareMs, this.limits.tryTimeoutMs));
+    const { tryTimeoutMs, tryTimeoutMsMax } = this.limits;
+    return Math.max(1, Math.min(shareMs, tryTimeoutMs * factor, tryTimeoutMsMax));
   }
 
   /**

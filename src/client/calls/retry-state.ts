@@ -51,6 +51,8 @@ export class RetryState {
    */
   private byEndpoint: Map<string | null, ClientError> | null = null;
   private hasReachedNode = false;
+  /** The number of attempts that a node has answered with `timeout`. */
+  private timeouts = 0;
 
   constructor(
     private readonly call: Pick<
@@ -71,10 +73,19 @@ export class RetryState {
     return { endpoint, idempotencyKey, isRead: repetition === "read", proxy };
   }
 
+  /**
+   * On slow hardware, equally short attempts would all fail, so each `timeout` doubles the limit.
+   * Only a node that has reported one itself gets the extra time, because any other may be frozen.
+   */
+  timeoutFactorOf(endpoint: string): number {
+    return this.byEndpoint?.get(endpoint)?.code === "timeout" ? 2 ** this.timeouts : 1;
+  }
+
   /** Records a failed attempt and returns whether to retry. */
   recordFailure(failure: ClientError): boolean {
     const { endpoint, outcome, retryable } = failure.facts;
     this.failures++;
+    if (failure.code === "timeout") this.timeouts++;
     this.byEndpoint ??= new Map();
     this.byEndpoint.set(endpoint, failure);
     if (this.explainsMore(failure)) this.lastFailure = failure;

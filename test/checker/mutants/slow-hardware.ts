@@ -1,5 +1,6 @@
 /** Clusters with default flags on slow hardware, and bugs that mistake slow for dead. */
 import { ProgressMonitor } from "../../../src/actors/health/progress-monitor";
+import { RetryState } from "../../../src/client/calls/retry-state";
 import { updated } from "../../../src/machines/raft/context";
 import { hasVoteQuorum } from "../../../src/machines/raft/election";
 import { receiveEntries } from "../../../src/machines/raft/follower";
@@ -77,7 +78,31 @@ const neededSlowDisk = onSlowHardware({ syncMs: 5000 }, 3, (stage) => {
   writeOnce(stage, 1);
 });
 
+/** The client raises only the timeout of its calls. */
+const longCall = onSlowHardware({ syncMs: 5000 }, 3, ({ demand, run }) => {
+  const timeoutMs = 30_000;
+  let isWritten = false;
+  run.programs.start("writer", async (host) => {
+    await host.createClient({ timeoutMs }).set("slow", "text");
+    isWritten = true;
+  });
+  demand(PROGRESS, () => isWritten, timeoutMs);
+});
+
 export const slowHardwareMutants: readonly Mutant[] = [
+  {
+    id: "attempts-stay-short",
+    bug: "Every attempt of a call ends before a slow commit, however long the call may take.",
+    source: "ours",
+    caughtBy: [PROGRESS],
+    patches: (countCall) => [
+      replace(RetryState.prototype, "timeoutFactorOf", () => () => {
+        countCall();
+        return 1;
+      }),
+    ],
+    script: longCall,
+  },
   {
     id: "pre-votes-as-late-votes",
     bug: "A candidate that has timed out wins its term with pre-votes.",

@@ -1,5 +1,7 @@
 /** One failing node must not affect a client that has healthy endpoints. */
 import { describe, expect, test } from "bun:test";
+import { createClient } from "../../../src/client";
+import { FakeNetwork } from "../fake-network";
 import { A, B, createClientFor, respondWith } from "../three-endpoints";
 
 const timedOut = respondWith(504, "timeout", { outcome: "unknown" });
@@ -121,4 +123,24 @@ test("the call after a broken backup starts at another node", async () => {
   await expect(new Response(stream).bytes()).rejects.toThrow("was interrupted");
   await client.status();
   expect(contactedNodes()).toEqual([A, B]);
+});
+
+test.each([
+  ["grows by default", undefined, [1800, 3600, 7200]],
+  ["stays at an explicit tryTimeoutMs", 2000, [1800, 1800, 1800]],
+])("the limit of a slow node %s, and a frozen node gets 2 s", async (_, tryTimeoutMs, expected) => {
+  const network = new FakeNetwork();
+  const { surroundings } = network;
+  const client = createClient({ endpoints: [A, B], surroundings, timeoutMs: 60_000, tryTimeoutMs });
+  const limitsMs: number[] = [];
+  const record = (request) => {
+    limitsMs.push(Number.parseInt(new URL(request.url).searchParams.get("timeout") ?? "0", 10));
+    return timedOut();
+  };
+  network.script(A, record, record, record);
+  network.script(B, "frozen", "frozen", respondWith(400, "invalid_request"));
+  const startMs = surroundings.nowMs();
+  await network.settle(client.set("k", 1).catch(() => null));
+  expect(limitsMs).toEqual(expected);
+  expect(surroundings.nowMs() - startMs).toBeLessThan(2 * 2000 + 1000);
 });

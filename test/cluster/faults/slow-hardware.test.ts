@@ -52,7 +52,6 @@ const clientOf = (...nodes: readonly NodeProcess[]) =>
   createClient({
     endpoints: nodes.map(({ apiPort }) => `127.0.0.1:${apiPort}`),
     timeoutMs: STEP_MS_MAX,
-    tryTimeoutMs: EVENT_MS_MAX,
   });
 
 /** Bytes that a snapshot cannot compress. */
