@@ -67,6 +67,8 @@ export interface Progress {
   readonly isProbeInFlight: boolean;
   /** The snapshot being sent. Null outside the `snapshot.*` states. */
   readonly transfer: Transfer | null;
+  /** The leader's round when it last sent a chunk to this peer. */
+  readonly chunkRound?: number;
 }
 
 /** Invariant: `acknowledgedBytes <= sentBytes <= snapshot.byteLength`. */

@@ -31,7 +31,7 @@ export interface ProgressEvents {
   /** Only a peer whose log is known to match can use the commit index. */
   readonly "commitNotification.due": null;
   readonly "reply.accepted": Acceptance;
-  readonly "reply.rejected": Rejection;
+  readonly "reply.rejected": Rejection & { readonly round: number };
   readonly "chunk.acknowledged": snapshot.ChunkAck;
   /** The peer is receiving a message over a slow link. */
   readonly "bytes.arrived": null;
@@ -195,7 +195,10 @@ export const transitions: { readonly [State in ProgressState]: Transitions } = {
     ...transfer,
     // On a slow link the chunks are late, not lost, and the rest of the window is still in flight.
     "chunk.acknowledged": onReceived,
-    "reply.rejected": [{ do: [snapshot.sendProbingChunk], to: "snapshot.probing" }],
+    "reply.rejected": [
+      { if: snapshot.precedesChunk },
+      { do: [snapshot.sendProbingChunk], to: "snapshot.probing" },
+    ],
     "heartbeat.due": [
       { if: snapshot.isGone, do: [snapshot.endTransfer], to: "probe.idle" },
       { do: [snapshot.countBeat, replication.sendHeartbeat] },
@@ -225,7 +228,10 @@ export function stepReplicators<Type extends keyof ProgressEvents>(
     for (const rule of transition?.do ?? []) {
       const next = rule(progress, context, event);
       progress = { ...progress, ...next.progress };
-      for (const message of next.messages ?? []) effects.push(send(context, peer, message));
+      for (const message of next.messages ?? []) {
+        if ("snapshot" in message) progress = { ...progress, chunkRound: leadership.round };
+        effects.push(send(context, peer, message));
+      }
     }
     peers.set(peer, { ...progress, state: transition?.to ?? before.state });
   }

@@ -38,6 +38,10 @@ export const isOfOtherSnapshot = (progress: Progress, _: Leader, { snapshot }: C
 export const hasLostBytes = (progress: Progress, _: Leader, { receivedBytes }: ChunkAck) =>
   receivedBytes < activeTransfer(progress).acknowledgedBytes;
 
+/** Whether the heartbeat was sent before the last chunk, so that its reply proves no loss. */
+export const precedesChunk = ({ chunkRound = 0 }: Progress, _: Leader, reply: { round: number }) =>
+  reply.round <= chunkRound;
+
 export const hasLostAll = (progress: Progress) => activeTransfer(progress).acknowledgedBytes === 0;
 export const isQuiet = (progress: Progress) =>
   activeTransfer(progress).unacknowledgedHeartbeats >= ACK_OVERDUE_HEARTBEATS;

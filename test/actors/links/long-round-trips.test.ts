@@ -78,8 +78,15 @@ test("a snapshot reaches a distant follower at about one window per round trip",
   const windows = Math.ceil(byteLength / (64 * window.snapshotChunksMax));
   expect(windows).toBeGreaterThan(5);
   separate(1000);
+  let sentBytes = 0;
+  sim.cluster.observe({
+    onSent(_, { decoded: { message } }) {
+      if (message?.type === "InstallSnapshot") sentBytes += message.bytes.length;
+    },
+  });
   sim.boot(follower);
   sim.until(() => sim.textAt(follower, "key-199") !== null, (windows + 10) * 1000);
+  expect(sentBytes).toBeLessThan(1.25 * byteLength);
 });
 
 test("link timeouts grow with the election timeout", () => {
