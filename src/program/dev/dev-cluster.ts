@@ -14,13 +14,13 @@ import { type LogStream, logStreamTo } from "../process/log-stream";
 import { onStopSignal } from "../process/stop-signals";
 import { FOUNDERS, Layout } from "./layout";
 import { labelLine } from "./output";
-import { callSupervisors } from "./protocol";
+import { callSupervisor, callSupervisors } from "./protocol";
 import { Supervisor, type SupervisorHost } from "./supervisor";
 
 /** How long to wait for the remaining output to be flushed. */
 const FINISH_MS = 500;
 const KEEP_ALIVE_MS = 3_600_000;
-const READY_POLL_MS = 100;
+const POLL_MS = 100;
 
 /**
  * Runs the supervisor of the founder `only`, or all of them, and exits the process when they have
@@ -35,13 +35,20 @@ export async function runDev(options: DevOptions, only?: string): Promise<never>
     throw new Error(`port ${taken} is in use: is a cluster running? --port chooses other ports`);
   }
   mkdirSync(options.data, { recursive: true });
+  for (const id of only === undefined ? [] : founders) {
+    const state = await callSupervisor(options.data, id, { kind: "state" });
+    if (state !== null) process.exit(await runInCluster(options.data, id));
+  }
   const log = logStreamTo(1);
   const exitCode = Promise.withResolvers<number>();
   const host: SupervisorHost = {
     print: (id, line) => log.write(labelLine(id, line)),
-    onExit: () => {
+    onExit: (code) => {
       const isInUse = supervisors.some((each) => each.hasRunningNode || each.hasKilledNode);
-      if (only === undefined && !isInUse) exitCode.resolve(1);
+      if (isInUse) return;
+      if (only === undefined) exitCode.resolve(1);
+      // A line reports its node's failure, but outlives a node that was killed or stopped.
+      else if (code !== null && code !== 0) exitCode.resolve(code);
     },
   };
   const supervisors = founders.map((id) => new Supervisor(id, layout, host));
@@ -61,13 +68,33 @@ export async function runDev(options: DevOptions, only?: string): Promise<never>
   return process.exit(code);
 }
 
+/**
+ * Restarts a founder under its running supervisor, so that partitions still apply to it. Forwards
+ * stop signals to the node, and returns its exit code.
+ */
+async function runInCluster(data: string, id: number): Promise<number> {
+  let kind: "state" | "stop" = "state";
+  onStopSignal(() => {
+    kind = "stop";
+  });
+  await callSupervisor(data, id, { kind: "start", id });
+  process.stdout.write(`started node ${id}; the running cluster prints its log\n`);
+  for (;;) {
+    const request = { kind, id };
+    kind = "state";
+    const node = (await callSupervisor(data, id, request))?.nodes.find((each) => each.id === id);
+    if (!node?.isRunning) return node?.exitCode ?? 0;
+    await Bun.sleep(POLL_MS);
+  }
+}
+
 /** Prints the dashboard URL once every node is ready. */
 async function printWhenReady(layout: Layout, log: LogStream): Promise<void> {
   const { data, hasTls } = layout.options;
   if (hasTls) log.write(`to use the CLI: export BALSA_CA=${layout.caFile}\n`);
   const startedAtMs = performance.now();
   for (;;) {
-    await Bun.sleep(READY_POLL_MS);
+    await Bun.sleep(POLL_MS);
     const states = await callSupervisors(data, { kind: "state" }).catch(() => []);
     const nodes = states.flatMap((state) => state.nodes);
     if (states.length < FOUNDERS.length || !nodes.every(({ report }) => report?.isReady)) continue;

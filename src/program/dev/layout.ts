@@ -80,7 +80,7 @@ export class Layout {
     return [...flags, "--peer-tls-ca", this.caFile];
   }
 
-  /** Returns a port of the node on which something already listens. */
+  /** Returns a port of the node on which something already listens. Throws if one is unusable. */
   findTakenPort(id: number): number | undefined {
     return [this.#apiPort(id), this.#apiPort(id) + PEER_PORT_OFFSET].find(isTaken);
   }
@@ -122,7 +122,10 @@ function isTaken(port: number): boolean {
   try {
     Bun.listen({ hostname: HOST, port, socket: { data() {} } }).stop();
     return false;
-  } catch {
-    return true;
+  } catch (error) {
+    const { code, message } = error as NodeJS.ErrnoException;
+    if (code === "EADDRINUSE") return true;
+    const reason = code === "EACCES" ? "permission denied" : message;
+    throw new Error(`cannot listen on port ${port}: ${reason}; --port chooses other ports`);
   }
 }

@@ -28,11 +28,13 @@ export interface NodeState {
   readonly id: number;
   readonly isRunning: boolean;
   readonly report: NodeReport | null;
+  /** The exit code of the node's previous process, if there was one. */
+  readonly exitCode?: number | undefined;
 }
 
 export type SupervisorRequest =
   | { readonly kind: "state" }
-  | { readonly kind: "kill" | "start"; readonly id: number }
+  | { readonly kind: "kill" | "stop" | "start"; readonly id: number }
   | { readonly kind: "add"; readonly id: number; readonly token: string | undefined }
   | { readonly kind: "partition"; readonly isolatedIds: readonly number[] };
 

@@ -22,8 +22,8 @@ const ISOLATION_FLAG = /^--(no-env-file$|config=|tsconfig-override=)/;
 
 export interface SupervisorHost {
   print(id: number, line: string): void;
-  /** Called when a node has exited, unless the supervisor is stopping. */
-  onExit(): void;
+  /** Called when a node has exited, unless the supervisor is stopping. A signal gives null. */
+  onExit(exitCode: number | null): void;
 }
 
 type Process = Bun.Subprocess<"ignore", "pipe", "pipe">;
@@ -39,6 +39,7 @@ export class Supervisor {
   /** Whether a node was killed on request, so that a request to start it can follow. */
   hasKilledNode = false;
   readonly #children = new Map<number, Child>();
+  readonly #exitCodes = new Map<number, number>();
   #isolatedIds: readonly number[] = [];
   #isStopping = false;
 
@@ -105,7 +106,8 @@ export class Supervisor {
   #state(): SupervisorState {
     const nodes = this.#nodeIds().map((id) => {
       const child = this.#children.get(id);
-      return { id, isRunning: child !== undefined, report: child?.report ?? null };
+      const exitCode = this.#exitCodes.get(id);
+      return { id, exitCode, isRunning: child !== undefined, report: child?.report ?? null };
     });
     const { founder, layout } = this;
     return { founder, nodes, options: layout.options, isolatedIds: this.#isolatedIds };
@@ -117,6 +119,8 @@ export class Supervisor {
         return;
       case "kill":
         return this.#kill(request.id);
+      case "stop":
+        return this.#children.get(request.id)?.process.kill("SIGTERM");
       case "start":
         return this.#start(request.id);
       case "add":
@@ -169,13 +173,14 @@ export class Supervisor {
 
   async #watch(id: number, child: Process): Promise<void> {
     await Promise.all([child.exited, this.#relay(id, child.stdout), this.#relay(id, child.stderr)]);
+    this.#exitCodes.set(id, await child.exited);
     this.#children.delete(id);
     const { exitCode, signalCode } = child;
     const exit = signalCode === null ? `exited ${exitCode}` : `was killed by ${signalCode}`;
     const isFinal = this.#isStopping || this.layout.isMarked(id, "removed");
     const advice = isFinal ? "" : `. Start it again with: ${balsaCommand()} dev start ${id}`;
     this.host.print(id, exit + advice);
-    if (!this.#isStopping) this.host.onExit();
+    if (!this.#isStopping) this.host.onExit(exitCode);
   }
 
   async #relay(id: number, output: ReadableStream<Uint8Array<ArrayBuffer>>): Promise<void> {

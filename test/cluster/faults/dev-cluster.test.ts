@@ -18,7 +18,6 @@ test("a partition survives restarts of a node and of its Procfile line, with TLS
   };
   await folder.balsa("dev isolate 2");
   await folder.balsa("dev kill 2");
-  await expect(folder.balsa(`dev run 2 --port ${folder.port}`)).rejects.toThrow("already running");
   await folder.balsa("dev start");
   await expectCutOff();
 
@@ -90,4 +89,24 @@ test("the exit code reports failure when all nodes have died", async () => {
   const runner = folder.start(`env BALSA_LOG_LEVEL=loud src/balsa.sh dev --port ${folder.port}`);
   expect(await runner.gone()).toBe(1);
   expect(runner.output()).toMatch(/\[n1\] exited 2\. Start it again with: .*balsa dev start 1/);
+});
+
+test("npm run node restarts a killed node beside npm start, until it is stopped", async () => {
+  await using folder = new DevFolder();
+  const cluster = folder.start("scripts/procfile.sh start");
+  await cluster.prints(/ready in/);
+  await folder.balsa("dev kill 1");
+  const node = folder.start("scripts/procfile.sh node 1");
+  await cluster.prints(/\[n1\] was killed.*node=1 serving/s);
+  expect(await node.signalGroup("SIGINT")).toBe(0);
+  await cluster.prints(/\[n1\] exited 0/);
+  cluster.child.kill("SIGTERM");
+  expect(await cluster.gone()).toBe(0);
+});
+
+test("npm run node exits with the code of a node that fails", async () => {
+  await using folder = new DevFolder();
+  const node = folder.start("env BALSA_LOG_LEVEL=loud scripts/procfile.sh node 1");
+  expect(await node.gone()).toBe(2);
+  expect(node.output()).toContain("[n1] exited 2");
 });

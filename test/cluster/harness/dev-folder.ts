@@ -1,5 +1,5 @@
 /** A stand-in for a clone, in which a local cluster runs on free ports. */
-import { mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { projectRoot } from "../../architecture/source";
@@ -15,8 +15,9 @@ export class DevFolder {
   readonly #cleanUps: (() => Promise<unknown>)[] = [];
 
   constructor() {
-    // `scripts` is missing, so a command fails if it tries to build the package.
-    for (const name of ["dist", "node_modules", "package.json", "src"]) {
+    mkdirSync(join(this.path, "scripts"));
+    // The build script is missing, so a command fails if it tries to build the package.
+    for (const name of ["dist", "node_modules", "package.json", "scripts/procfile.sh", "src"]) {
       symlinkSync(join(projectRoot, name), join(this.path, name));
     }
     const procfile = readFileSync(join(projectRoot, "Procfile"), "utf8");
@@ -25,6 +26,11 @@ export class DevFolder {
     this.env.npm_config_update_notifier = "false";
     this.env.no_proxy = "127.0.0.1";
     this.env.BALSA_ENDPOINTS = [1, 2, 3].map((id) => this.address(id)).join();
+  }
+
+  /** Restores the project's own Procfile, which names no port. */
+  resetProcfile(): void {
+    writeFileSync(join(this.path, "Procfile"), readFileSync(join(projectRoot, "Procfile")));
   }
 
   address(id: number): string {

@@ -2,6 +2,7 @@
 import { expect, test } from "bun:test";
 import type { StreamHandlers } from "../../../src/actors/links/stream";
 import { findLeader } from "../../../src/program/dev/control";
+import { Layout } from "../../../src/program/dev/layout";
 import { shortLine } from "../../../src/program/dev/output";
 import { PartitionedNetwork } from "../../../src/program/dev/partitioned-network";
 
@@ -57,4 +58,12 @@ test("log lines are shortened to fit a terminal, except for warnings", () => {
     `${clock} warn: this node is the leader of term 1 | term=1`,
   );
   expect(shortLine("balsa: port_in_use", 5)).toBe("balsa: port_in_use");
+});
+
+test("a port in use is distinguished from an unusable port", () => {
+  const probe = (firstPort: number) =>
+    new Layout({ firstPort, data: "unused", hasTls: false }).findTakenPort(1);
+  using server = Bun.listen({ hostname: "127.0.0.1", port: 0, socket: { data() {} } });
+  expect(probe(server.port)).toBe(server.port);
+  expect(() => probe(66_000)).toThrow("cannot listen on port 66000");
 });

@@ -29,9 +29,9 @@ const STEPS: readonly (readonly [string, RegExp])[] = [
   ["status", /of 4 voters reachable, 3 needed/],
 ];
 
-async function runTour(startCommand: (port: number) => string): Promise<void> {
+async function runTour(startCommand: (folder: DevFolder) => string): Promise<void> {
   await using folder = new DevFolder();
-  const cluster = folder.start(startCommand(folder.port));
+  const cluster = folder.start(startCommand(folder));
   await cluster.prints(/ready in/);
   // On an overloaded machine, a leader can really be slow to confirm its followers' reads.
   const hasLed = (id: number) => cluster.output().includes(`node=${id} this node is the leader`);
@@ -59,7 +59,11 @@ async function runTour(startCommand: (port: number) => string): Promise<void> {
 
 test.skipIf(!hasPrograms({ curl: "curl", npm: "npm", ps: "procps" }))(
   "the tour works under npm start",
-  () => runTour((port) => `npm start -- --port ${port}`),
+  () =>
+    runTour((folder) => {
+      folder.resetProcfile();
+      return `npm start -- --port ${folder.port}`;
+    }),
 );
 
 test.skipIf(!hasPrograms({ curl: "curl", foreman: "ruby-foreman", npm: "npm", ps: "procps" }))(
