@@ -7,7 +7,7 @@ import type { NodeSummary, StorageUsage } from "../../model/cluster-status";
 import type { RequestError } from "../../model/errors";
 import { HISTORY_LEVEL } from "../../model/levels";
 import type { BudgetUsage } from "../../model/shares";
-import { type Address, membersOf, type Revision } from "../../model/types";
+import { type Address, type Configuration, membersOf, type Revision } from "../../model/types";
 import { describeNoLeader } from "../members/no-leader";
 import { errorWithNodeNames, withNodeNames } from "../members/node-names";
 import { getReachability, quorumAmong } from "../members/peer-reachability";
@@ -66,6 +66,11 @@ export class LocalStatus {
   /** The alarms that operators have raised, as far as this node has applied the log. */
   get alarms(): readonly Alarm[] {
     return this.#options.projection.alarms;
+  }
+
+  get committedConfiguration(): Configuration {
+    const { context } = this.#parts.host;
+    return configurationAt(context, context.commitIndex).configuration;
   }
 
   get isVoter(): boolean {
@@ -152,7 +157,7 @@ export class LocalStatus {
   #missingVoteReason(): string | null {
     const { context } = this.#parts.host;
     const { nodeId } = this.#options.identity;
-    const { learners } = configurationAt(context, context.commitIndex).configuration;
+    const { learners } = this.committedConfiguration;
     if (learners.some(({ id, stays }) => id === nodeId && !stays)) {
       return "this node has caught up, but has not been promoted to a voter yet";
     }

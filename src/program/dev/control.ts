@@ -2,6 +2,7 @@
 import { existsSync, readFileSync } from "node:fs";
 import { resolve } from "node:path";
 import { createClient, type MembersAnswer } from "../../client/index";
+import { membersOf } from "../../model/types";
 import type { DevRequest, DevResult } from "../cli/commands/dev";
 import { FOUNDERS, Layout, supervisorOf } from "./layout";
 import { balsaCommand } from "./output";
@@ -139,7 +140,7 @@ class Control {
   }
 
   get #isolatedIds(): readonly number[] {
-    return [...new Set(this.states.flatMap(({ isolatedIds }) => isolatedIds))];
+    return [...new Set(this.states.flatMap(({ isolation }) => isolation.isolatedIds))];
   }
 
   #node(id: number): NodeState | undefined {
@@ -170,7 +171,7 @@ class Control {
       if (this.#layout.isMarked(id, "removed")) {
         throw new Error(`node ${id} was removed; ${this.#balsa} dev add adds a new node`);
       }
-      if (!this.#layout.nodeIds().includes(id)) throw new Error(`there is no node ${name}`);
+      if (!this.#layout.hasNode(id)) throw new Error(`there is no node ${name}`);
       ids.add(id);
     }
     return [...ids].sort((a, b) => a - b);
@@ -184,7 +185,14 @@ class Control {
 
   /** Returns once every serving node enforces the partition. */
   async #partition(isolatedIds: readonly number[]): Promise<void> {
-    await callSupervisors(this.request.data, { kind: "partition", isolatedIds });
+    const members = this.#nodes.flatMap(({ report }) =>
+      report ? membersOf(report.configuration) : [],
+    );
+    const isolatedAddresses = isolatedIds.map(
+      (id) => members.find((each) => each.id === id)?.peerAddress ?? this.#layout.peerAddress(id),
+    );
+    const isolation = { isolatedIds, isolatedAddresses };
+    await callSupervisors(this.request.data, { kind: "partition", isolation });
     const findPending = () =>
       this.#nodes.find(({ report }) => report && !Bun.deepEquals(report.isolatedIds, isolatedIds));
     if (await this.#poll(ELECTION_WAIT_MS, () => !findPending())) return;

@@ -33,7 +33,9 @@ export async function runDevNode(args: readonly string[]): Promise<number> {
       let last: NodeMessage | null = null;
       setInterval(() => {
         const { leaderId, term } = status.vitals();
-        const report = { isolatedIds, leaderId, term, isReady: status.notReadyReason() === null };
+        const configuration = status.committedConfiguration;
+        const isReady = status.notReadyReason() === null;
+        const report = { configuration, isolatedIds, isReady, leaderId, term };
         if (!Bun.deepEquals(report, last)) send(report);
         last = report;
       }, REPORT_POLL_MS).unref();

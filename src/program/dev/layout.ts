@@ -50,9 +50,13 @@ export class Layout {
   /** The founders and the nodes of `dev add`, except those that were removed from the cluster. */
   nodeIds(): readonly number[] {
     const numbers = readdirSync(this.options.data).map(Number);
-    return [...FOUNDERS, ...numbers.filter((id) => this.isMarked(id, "added"))]
-      .filter((id) => !this.isMarked(id, "removed"))
+    return [...new Set([...FOUNDERS, ...numbers])]
+      .filter((id) => this.hasNode(id))
       .sort((a, b) => a - b);
+  }
+
+  hasNode(id: number): boolean {
+    return (FOUNDERS.includes(id) || this.isMarked(id, "added")) && !this.isMarked(id, "removed");
   }
 
   isMarked(id: number, marker: Marker): boolean {

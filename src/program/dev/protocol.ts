@@ -1,13 +1,18 @@
 /** The messages between the `dev` commands, the supervisors and their nodes. */
 import { existsSync } from "node:fs";
 import { join, relative } from "node:path";
+import type { Configuration } from "../../model/types";
 import type { DevOptions } from "../cli/commands/dev";
 import { FOUNDERS } from "./layout";
 
-/** Sent to a node before it starts, and after every change. */
-export interface Partition {
+/** The nodes that are cut off from the others, and their peer addresses. */
+export interface Isolation {
   readonly isolatedIds: readonly number[];
   readonly isolatedAddresses: readonly string[];
+}
+
+/** Sent to a node before it starts, and after every change. */
+export interface Partition extends Isolation {
   /** Whether the receiver is one of the isolated nodes. */
   readonly isIsolated: boolean;
 }
@@ -17,6 +22,8 @@ export interface NodeReport {
   readonly term: number;
   readonly leaderId: number | null;
   readonly isReady: boolean;
+  /** The committed membership. It keeps its peer addresses when `--port` changes. */
+  readonly configuration: Configuration;
   /** The partition that the node enforces. */
   readonly isolatedIds: readonly number[];
 }
@@ -36,13 +43,13 @@ export type SupervisorRequest =
   | { readonly kind: "state" }
   | { readonly kind: "kill" | "stop" | "start"; readonly id: number }
   | { readonly kind: "add"; readonly id: number; readonly token: string | undefined }
-  | { readonly kind: "partition"; readonly isolatedIds: readonly number[] };
+  | { readonly kind: "partition"; readonly isolation: Isolation };
 
 /** The response to every request. */
 export interface SupervisorState {
   readonly founder: number;
   readonly options: DevOptions;
-  readonly isolatedIds: readonly number[];
+  readonly isolation: Isolation;
   readonly nodes: readonly NodeState[];
 }
 

@@ -7,6 +7,7 @@ import { type Layout, supervisorOf } from "./layout";
 import { balsaCommand, IS_COMPILED } from "./output";
 import {
   callSupervisors,
+  type Isolation,
   type NodeMessage,
   type NodeReport,
   type Partition,
@@ -40,7 +41,7 @@ export class Supervisor {
   hasKilledNode = false;
   readonly #children = new Map<number, Child>();
   readonly #exitCodes = new Map<number, number>();
-  #isolatedIds: readonly number[] = [];
+  #isolation: Isolation = { isolatedIds: [], isolatedAddresses: [] };
   #isStopping = false;
 
   constructor(
@@ -62,7 +63,7 @@ export class Supervisor {
     rmSync(unix, { force: true });
     for (const id of this.#nodeIds()) await this.layout.ensureCertificate(id);
     const [other] = await callSupervisors(data, { kind: "state" });
-    this.#isolatedIds = other?.isolatedIds ?? [];
+    if (other !== undefined) this.#isolation = other.isolation;
     Bun.serve({
       unix,
       fetch: async (request) => {
@@ -110,7 +111,7 @@ export class Supervisor {
       return { id, exitCode, isRunning: child !== undefined, report: child?.report ?? null };
     });
     const { founder, layout } = this;
-    return { founder, nodes, options: layout.options, isolatedIds: this.#isolatedIds };
+    return { founder, nodes, options: layout.options, isolation: this.#isolation };
   }
 
   async #handle(request: SupervisorRequest): Promise<void> {
@@ -130,7 +131,7 @@ export class Supervisor {
         if (this.#children.has(request.id)) await this.#kill(request.id);
         return this.#start(request.id, request.token);
       case "partition":
-        this.#isolatedIds = request.isolatedIds;
+        this.#isolation = request.isolation;
         for (const [id, child] of this.#children) this.#sendPartition(id, child.process);
     }
   }
@@ -152,7 +153,7 @@ export class Supervisor {
       ipc: (message: NodeMessage) => {
         if (message === "listening") this.#sendPartition(id, spawned);
         else if (message === "removed") this.layout.mark(id, "removed");
-        else child.report = message;
+        else this.#recordReport(child, message);
       },
     });
     const child: Child = { process: spawned, finished: this.#watch(id, spawned), report: null };
@@ -160,12 +161,18 @@ export class Supervisor {
     this.host.print(id, `running as process ${spawned.pid}`);
   }
 
+  #recordReport(child: Child, report: NodeReport): void {
+    child.report = report;
+    // A node that is stopped cannot report its own removal.
+    for (const { id } of report.configuration.removed) {
+      if (this.layout.hasNode(id)) this.layout.mark(id, "removed");
+    }
+  }
+
   #sendPartition(id: number, child: Process): void {
-    const isolatedIds = this.#isolatedIds;
-    const isolatedAddresses = isolatedIds.map((each) => this.layout.peerAddress(each));
-    const isIsolated = isolatedIds.includes(id);
+    const isIsolated = this.#isolation.isolatedIds.includes(id);
     try {
-      child.send({ isolatedIds, isolatedAddresses, isIsolated } satisfies Partition);
+      child.send({ ...this.#isolation, isIsolated } satisfies Partition);
     } catch {
       // The node has just exited. It requests the partition when it starts again.
     }

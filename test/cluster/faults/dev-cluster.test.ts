@@ -1,6 +1,7 @@
 /** The local cluster across restarts, crashes of its supervisors and membership changes. */
 import { expect, test } from "bun:test";
 import { DevFolder } from "../harness/dev-folder";
+import { freeDevPort } from "../harness/ports";
 
 test("a partition survives restarts of a node and of its Procfile line, with TLS", async () => {
   await using folder = new DevFolder();
@@ -109,4 +110,23 @@ test("npm run node exits with the code of a node that fails", async () => {
   const node = folder.start("env BALSA_LOG_LEVEL=loud scripts/procfile.sh node 1");
   expect(await node.gone()).toBe(2);
   expect(node.output()).toContain("[n1] exited 2");
+});
+
+test("isolate works after --port changes and after a stopped node is removed", async () => {
+  await using folder = new DevFolder();
+  const first = folder.start(`src/balsa.sh dev --port ${folder.port}`);
+  await first.prints(/ready in/);
+  const port = freeDevPort();
+  await first.signalGroup("SIGINT");
+  const second = folder.start(`src/balsa.sh dev --port ${port}`);
+  await second.prints(/ready in/);
+  folder.env.BALSA_ENDPOINTS = `127.0.0.1:${port}`;
+  await folder.balsa("dev isolate 1 2");
+  expect(await folder.balsa("set a b --timeout 30s")).toStartWith("set at");
+  const cutOff = folder.balsa(`set a c --timeout 2s --endpoints 127.0.0.1:${port + 2}`);
+  await expect(cutOff).rejects.toThrow(/1 reachable|timed out/);
+  await folder.balsa("dev kill 3");
+  await folder.balsa("members remove 3");
+  await folder.balsa("dev heal");
+  expect(await folder.balsa("dev isolate 1")).toStartWith("isolated node 1 from node 2;");
 });

@@ -1,6 +1,7 @@
 /** The parts of the local cluster that need no process. */
 import { expect, test } from "bun:test";
 import type { StreamHandlers } from "../../../src/actors/links/stream";
+import { initialConfiguration } from "../../../src/model/types";
 import { findLeader } from "../../../src/program/dev/control";
 import { Layout } from "../../../src/program/dev/layout";
 import { shortLine } from "../../../src/program/dev/output";
@@ -10,7 +11,13 @@ test("the leader is the one of the newest term that has a leader", () => {
   const node = (id: number, term: number, leaderId: number | null) => ({
     id,
     isRunning: true,
-    report: { leaderId, term, isReady: true, isolatedIds: [] },
+    report: {
+      leaderId,
+      term,
+      isReady: true,
+      isolatedIds: [],
+      configuration: initialConfiguration([]),
+    },
   });
   expect(findLeader([node(1, 1, 1), node(2, 2, 2), node(3, 3, null)])).toBe(2);
   expect(findLeader([node(1, 1, 1), node(3, 2, 2)])).toBeUndefined();
