@@ -3,6 +3,7 @@
  * are served from this node's copy of the state.
  */
 
+import { compact } from "../machines/raft/log-shape";
 import { type AccessTable, ANONYMOUS } from "../model/access";
 import type { CommandResult } from "../model/command";
 import {
@@ -33,16 +34,18 @@ import type { Holder, Release } from "../model/shares";
 import { NO_ACCOUNT, revision, type SnapshotInfo } from "../model/types";
 import type { Watch, WatchRequest, WatchSink } from "../model/watch";
 import { isResultOf } from "../store/kv/txn-results";
+import { CoveredDamageError } from "../store/ports";
 import type { NodeSettings } from "./node-options";
 import type { NodeParts } from "./node-parts";
 import { formatNodes } from "./runtime/phrases";
+import { discardCoveredDamage } from "./snapshots/covered-damage";
 import { LogSearch } from "./state/log-search";
 import { LocalStatus } from "./status/local-status";
 import type { StreamBudgets } from "./watches/stream-budgets";
 
 type Options = Pick<
   NodeSettings,
-  "clock" | "identity" | "limits" | "log" | "projection" | "timing"
+  "clock" | "identity" | "limits" | "log" | "logger" | "projection" | "timing"
 >;
 
 type Handlers = {
@@ -268,12 +271,19 @@ export class NodeHandle {
     else this.parts.reads.awaitApplied(index, timeoutMs, then);
   }
 
-  #logPage(query: LogQuery): LogPage | RequestError {
-    const { limits, log, projection } = this.options;
+  #logPage(query: LogQuery, shape = this.parts.host.context.log): LogPage | RequestError {
+    const { limits, log, logger, projection } = this.options;
     const { applier, host, revisionTimes: times } = this.parts;
     const { appliedIndex: lastIndex, outcomes } = applier;
-    const sources = { log, shape: host.context.log, outcomes, projection, times, lastIndex };
-    return new LogSearch({ ...sources, pageBytes: limits.readPageBytes }, query).run();
+    const sources = { log, shape, outcomes, projection, times, lastIndex };
+    try {
+      return new LogSearch({ ...sources, pageBytes: limits.readPageBytes }, query).run();
+    } catch (error) {
+      if (!(error instanceof CoveredDamageError)) throw error;
+      discardCoveredDamage(error, host, logger);
+      // Within a Raft step, the machine's log changes only after that step.
+      return this.#logPage(query, compact(shape, error.snapshotIndex));
+    }
   }
 
   #startWatch(request: WatchRequest, sink: WatchSink): Watch | RequestError {

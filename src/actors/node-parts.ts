@@ -479,6 +479,7 @@ function createSnapshotter(options: NodeSettings, host: RaftHost): Snapshotter {
 function effectRunner(options: NodeSettings, parts: CoreParts): EffectRunner {
   return new EffectRunner({
     log: options.log,
+    logger: options.logger,
     projection: options.projection,
     snapshotter: parts.snapshotter,
     outbox: new Outbox(options.transport, options.limits),

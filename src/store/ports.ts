@@ -174,7 +174,10 @@ export interface LogStore {
    * safe because the caller keeps them in its log and retries.
    */
   append(entries: readonly LogEntry[], options: AppendOptions): void;
-  /** Reads from `first` to `last`, up to `bytesMax` bytes but at least one entry. */
+  /**
+   * Reads from `first` to `last`, up to `bytesMax` bytes but at least one entry. A damaged entry
+   * throws `CoveredDamageError` if a snapshot covers it, and otherwise stops the store.
+   */
   read(first: LogIndex, last: LogIndex, bytesMax: number): readonly LogEntry[];
   /**
    * Makes the next batch start a new segment, so that earlier segments can be removed soon. Does
@@ -239,6 +242,17 @@ export interface StateHead {
   readonly access: AccessTable;
   /** See `KvProjection.stateHash`. */
   readonly stateHash: string;
+}
+
+/** An entry is damaged, but the log remains usable after the snapshot of `snapshotIndex`. */
+export class CoveredDamageError extends Error {
+  override readonly name = "CoveredDamageError";
+  constructor(
+    message: string,
+    readonly snapshotIndex: LogIndex,
+  ) {
+    super(message);
+  }
 }
 
 /** The snapshot file is incomplete or corrupt. */

@@ -7,7 +7,7 @@ import { Seeded } from "../../src/simulation/runtime/seeded";
 import { readBatchHeader } from "../../src/store/log/segment-format";
 import { PROGRESS, RECOVERY_KEEPS_DATA, REVISIONS_RISE } from "./check-names";
 import { isSegment, readSegment } from "./invariants/stored-log";
-import type { Script } from "./mutants/script";
+import type { Script, Stage } from "./mutants/script";
 import { Fork, recoverNode } from "./recovery";
 
 const SETTLE_MS = 10_000;
@@ -21,7 +21,7 @@ interface StoredRecord {
 }
 
 /** Lists the records of an intact log. */
-function listRecords({ disk }: SimulatedNode): readonly StoredRecord[] {
+export function listRecords({ disk }: SimulatedNode): readonly StoredRecord[] {
   return disk
     .list()
     .filter(isSegment)
@@ -79,6 +79,44 @@ export const coveredDamage: Script = {
       writeSome(1);
       demand(PROGRESS, () => kit.isAgreed, SETTLE_MS);
     }
+    run.checkOutcome();
+  },
+};
+
+/** Flips a bit in an entry that the leader's snapshot covers and a stopped follower needs. */
+export function damageLeadersLog({ kit, run }: Stage) {
+  const random = new Seeded(run.scenario.seed).fork("leader's log");
+  const leader = kit.leader();
+  kit.run(1000);
+  const lagging = random.pick(kit.others(leader));
+  kit.kill(lagging);
+  const writeSome = (prefix: string) =>
+    [1, 2, 3, 4, 5, 6].map(
+      (at) => kit.set("key", `${prefix} ${at}`.padEnd(100), { on: leader }).wait().index,
+    );
+  const index = random.pick(writeSome("covered"));
+  const snapshot = kit.takeSnapshot(leader).wait();
+  // On a cramped node, these evict the covered entries from the cache.
+  writeSome("later");
+  const record = listRecords(leader).findLast((one) => one.index === index);
+  if (record === undefined) throw new Error("the log has the entry");
+  run.rot(leader, record.name, { offset: random.whole(record.start, record.end - 1), bit: 0 });
+  return { lagging, leader, snapshot };
+}
+
+/** The leader finds that damage when the follower returns. It must keep running. */
+export const damageWhileRunning: Script = {
+  seedsMax: 1,
+  setup: { isCramped: true, segmentBytesMax: 2048 },
+  play(stage) {
+    const { demand, kit, run } = stage;
+    const { lagging, leader } = damageLeadersLog(stage);
+    kit.boot(lagging);
+    demand(PROGRESS, () => kit.isAgreed, 2000);
+    kit.losePower(leader);
+    kit.boot(leader);
+    kit.set("key", "restarted", { on: kit.leader() }).wait();
+    demand(PROGRESS, () => kit.isAgreed, SETTLE_MS);
     run.checkOutcome();
   },
 };

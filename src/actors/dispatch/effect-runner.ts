@@ -8,13 +8,14 @@ import { CLUSTER_TIME_LEVEL, STALL_REPORT_LEVEL, WATCH_REPORT_LEVEL } from "../.
 import type { OutgoingRaftMessage, RaftMessage } from "../../model/messages";
 import {
   type HardState,
+  type IndexRange,
   indexPlus,
   type LogEntry,
   type LogIndex,
   type NodeId,
 } from "../../model/types";
 import type { KvReader } from "../../store/kv/kv-reader";
-import type { LogStore } from "../../store/ports";
+import { CoveredDamageError, type LogStore } from "../../store/ports";
 import type { ProgressMonitor } from "../health/progress-monitor";
 import type { ReplicationLag } from "../health/replication-lag";
 import type { Transport } from "../links/transport";
@@ -25,6 +26,8 @@ import type { RaftHost } from "../raft/raft-host";
 import type { RoundClock } from "../raft/round-clock";
 import type { Reads } from "../requests/reads";
 import type { RequestTimings } from "../requests/request-timings";
+import type { Logger } from "../runtime/logger";
+import { discardCoveredDamage } from "../snapshots/covered-damage";
 import type { SnapshotInstaller } from "../snapshots/snapshot-installer";
 import type { Snapshotter } from "../snapshots/snapshotter";
 import type { Applier } from "../state/applier";
@@ -52,6 +55,7 @@ export interface EffectRunnerOptions {
   readonly installer: SnapshotInstaller;
   readonly lag: ReplicationLag;
   readonly log: LogStore;
+  readonly logger: Logger;
   readonly outbox: Outbox;
   readonly progress: Pick<ProgressMonitor, "stalledMs">;
   readonly projection: Pick<KvReader, "lastTimeMs" | "level">;
@@ -152,8 +156,9 @@ export class EffectRunner {
     outbox.send(to, encodePeerMessageView({ kind: "raft", hasFreeSpace, message }));
   }
 
+  /** Returns null if the payload is damaged. Raft treats that like a lost message. */
   #attachPayload(outgoing: OutgoingRaftMessage): RaftMessage | null {
-    const { log, progress, projection, rounds, snapshotter, time, watches } = this.#options;
+    const { progress, projection, rounds, snapshotter, time, watches } = this.#options;
     if (outgoing.type === "AppendEntriesReply" && outgoing.accepted) {
       const reportsWatches = watches.count > 0 && projection.level >= WATCH_REPORT_LEVEL;
       return reportsWatches ? { ...outgoing, hasWatches: true } : outgoing;
@@ -166,7 +171,8 @@ export class EffectRunner {
     if (outgoing.type !== "AppendEntries") return outgoing;
     const { leaderCommit, prevLogIndex, prevLogTerm, range, round, term, type } = outgoing;
     // This is usually the batch that the same step appended.
-    const entries = range ? log.read(range.firstIndex, range.lastIndex, ALL_BYTES) : [];
+    const entries = range ? this.#readEntries(range) : [];
+    if (entries === null) return null;
     // Followers read this only from the first message of a round, which is a heartbeat.
     const confirmedAgeMs = range ? null : rounds.confirmedAgeMs();
     const message = {
@@ -185,6 +191,17 @@ export class EffectRunner {
     return stalledMs > 0 && projection.level >= STALL_REPORT_LEVEL
       ? { ...timed, stalledMs }
       : timed;
+  }
+
+  #readEntries({ firstIndex, lastIndex }: IndexRange): readonly LogEntry[] | null {
+    const { host, log, logger } = this.#options;
+    try {
+      return log.read(firstIndex, lastIndex, ALL_BYTES);
+    } catch (error) {
+      if (!(error instanceof CoveredDamageError)) throw error;
+      discardCoveredDamage(error, host, logger);
+      return null;
+    }
   }
 
   #appendDrafts({ drafts, firstIndex, generation, term }: Effect<"appendDrafts">): void {
@@ -206,8 +223,10 @@ export class EffectRunner {
   /** Describes the last entry in the log or snapshot. */
   #logEnd(): LogEnd {
     const { host, log, projection } = this.#options;
-    const { baseIndex, lastIndex } = log;
-    const last = lastIndex > baseIndex ? log.read(lastIndex, lastIndex, 1)[0] : undefined;
+    const { lastIndex } = log;
+    // The state has the time of a covered entry, which may be damaged or deleted.
+    const isCovered = lastIndex <= (host.context.snapshot?.lastIndex ?? 0);
+    const last = isCovered ? undefined : log.read(lastIndex, lastIndex, 1)[0];
     const timeMs = last?.timeMs ?? projection.lastTimeMs;
     return { term: termAt(host.context.log, lastIndex), timeMs };
   }

@@ -294,5 +294,6 @@ export const raftMachine = raftSetup.createMachine({
     // Every node takes its own snapshots, in any role: "consensus has already been reached when
     // snapshotting, so no decisions conflict" (§7).
     "snapshot.published": { actions: ["cutLog", "skipCompacted"] },
+    "log.damaged": { actions: ["cutDamagedLog", "skipCompacted"] },
   },
 });

@@ -204,6 +204,7 @@ export const raftSetup = base.extend({
     leaveFullDisk: actionOn(["disk.filled", "quorumCheck.due"], fullDisks.leaveFullDisk),
 
     cutLog: actionOn(["snapshot.published"], snapshots.cutLog),
+    cutDamagedLog: actionOn(["log.damaged"], snapshots.cutDamagedLog),
     refuseSnapshot: actionOn(["InstallSnapshot"], snapshots.refuseSnapshot),
     receiveChunk: actionOn(["InstallSnapshot"], snapshots.receiveChunk),
     installSnapshot: actionOn(["snapshot.loaded"], snapshots.installSnapshot),

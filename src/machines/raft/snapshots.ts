@@ -22,6 +22,18 @@ export function cutLog(context: RaftContext, event: On<"snapshot.published">): R
     return NO_UPDATE;
   assert(snapshot.lastIndex <= context.commitIndex, "a snapshot stands for committed entries only");
   const baseIndex = logIndex(Math.min(baseIndexFor(context, event), snapshot.lastIndex));
+  return cutThrough(context, baseIndex, snapshot);
+}
+
+/** Discards a prefix with a damaged entry, so that peers that need it receive the snapshot. */
+export function cutDamagedLog(context: RaftContext, event: On<"log.damaged">): RaftUpdate {
+  const { snapshot } = context;
+  const { snapshotIndex } = event;
+  assert(snapshot !== null && snapshotIndex <= snapshot.lastIndex, "a snapshot covers the damage");
+  return cutThrough(context, snapshotIndex, snapshot);
+}
+
+function cutThrough(context: RaftContext, baseIndex: LogIndex, snapshot: SnapshotInfo): RaftUpdate {
   const log = compact(context.log, baseIndex);
   const configurations = selectConfigurations(context.configurations, log.baseIndex);
   return {

@@ -243,6 +243,8 @@ export type RaftEvent =
       readonly snapshot: SnapshotInfo;
       readonly baseIndex: LogIndex;
     }
+  /** An entry is unreadable, and the snapshot that ends at `snapshotIndex` covers it. */
+  | { readonly type: "log.damaged"; readonly snapshotIndex: LogIndex }
   /** The received snapshot is complete, verified, and durable under a temporary name. */
   | {
       readonly type: "snapshot.loaded";

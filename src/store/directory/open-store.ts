@@ -156,8 +156,9 @@ function openLocked(fileSystem: FileSystem, options: StoreOptions): OpenedStore 
   reserve.restoreNow();
   const { segments } = found.log;
   const log = { segments, positions, ends };
-  const store = new SegmentedLog({
+  const store: SegmentedLog = new SegmentedLog({
     ...log,
+    snapshotIndexes: () => snapshots.published.map(({ lastIndex }) => lastIndex),
     fileSystem,
     hardState,
     reserve,

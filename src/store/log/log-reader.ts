@@ -4,7 +4,9 @@ import { ByteReader } from "../../codec/byte-reader";
 import { RECORD_HEADER_BYTES } from "../../codec/byte-writer";
 import { decodeEntryAt } from "../../codec/entries";
 import { FatalError } from "../../model/errors";
-import { type IndexRange, indexPlus, type LogEntry } from "../../model/types";
+import { type IndexRange, indexPlus, type LogEntry, type LogIndex } from "../../model/types";
+import { adviceForDamage } from "../directory/data-files";
+import { CoveredDamageError } from "../ports";
 import type { Position, Positions } from "./positions";
 import type { SegmentList } from "./segment-list";
 
@@ -14,6 +16,8 @@ const PAGE_BYTES = 256 * 1024;
 export interface LogReaderParts {
   readonly segments: SegmentList;
   readonly positions: Positions;
+  /** The last indexes of the snapshots that can replace a damaged entry, newest first. */
+  readonly snapshotIndexes?: () => readonly LogIndex[];
 }
 
 export class LogReader {
@@ -54,7 +58,7 @@ export class LogReader {
       const isHeaderCut = page.bytes.length - offset < RECORD_HEADER_BYTES;
       const check = isHeaderCut ? "cut" : page.checkRecord(offset);
       if (check === "cut" && entries.length > 0) break;
-      if (check !== "intact") throw this.#damaged(position);
+      if (check !== "intact") throw this.#damaged(index, position);
       const entry = decodeEntryAt(page, offset);
       assert(entry.index === index, "an entry is at its recorded position");
       bytes += entry.record.length;
@@ -71,17 +75,15 @@ export class LogReader {
     return new ByteReader("log", file.read(offset, page.recordEnd(0)));
   }
 
-  #damaged(position: Position): FatalError {
-    const file = this.#parts.segments.get(position.segment).path;
-    return new FatalError(
-      "log_corrupted",
-      `${file}: the record at byte ${position.offset} is damaged, but was intact when written`,
-      {
-        file,
-        offset: position.offset,
-        nextStep:
-          "check the disk, then start the node again: it skips damage that a snapshot covers",
-      },
-    );
+  #damaged(index: LogIndex, { offset, segment }: Position): CoveredDamageError | FatalError {
+    const file = this.#parts.segments.get(segment).path;
+    const message = `${file}: the record at byte ${offset} is damaged, but was intact when written`;
+    const snapshotIndex = this.#parts.snapshotIndexes?.().findLast((last) => last >= index);
+    if (snapshotIndex !== undefined) return new CoveredDamageError(message, snapshotIndex);
+    return new FatalError("log_corrupted", message, {
+      file,
+      offset,
+      nextStep: adviceForDamage(file),
+    });
   }
 }

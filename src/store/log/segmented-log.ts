@@ -15,7 +15,13 @@ import { writeFailed } from "../directory/data-files";
 import type { HardStateFile } from "../directory/hard-state";
 import type { Reserve } from "../directory/reserve";
 import type { StoreLimits } from "../limits";
-import { type AppendOptions, type FileSystem, type LogStore, NoSpaceError } from "../ports";
+import {
+  type AppendOptions,
+  CoveredDamageError,
+  type FileSystem,
+  type LogStore,
+  NoSpaceError,
+} from "../ports";
 import { GroupCommit, type GroupCommitListeners } from "./group-commit";
 import { LogReader } from "./log-reader";
 import type { Positions } from "./positions";
@@ -34,6 +40,8 @@ export interface StoreParts extends Pick<GroupCommitListeners, "onDurable" | "on
   readonly positions: Positions;
   /** The bounds of the recovered log, all of which is durable. */
   readonly ends: LogEnds;
+  /** The last indexes of the published snapshots, newest first. */
+  readonly snapshotIndexes: () => readonly LogIndex[];
   readonly hardState: HardStateFile;
   readonly reserve: Reserve;
   readonly limits: StoreLimits;
@@ -55,7 +63,10 @@ export class SegmentedLog implements LogStore {
   constructor(parts: StoreParts) {
     const { ends, positions, segments } = parts;
     this.#parts = parts;
-    this.#reader = new LogReader({ segments, positions });
+    // A received snapshot can be ahead of the durable entries, and only those can be discarded.
+    const snapshotIndexes = () =>
+      parts.snapshotIndexes().filter((index) => index <= this.durableIndex);
+    this.#reader = new LogReader({ segments, positions, snapshotIndexes });
     this.#ends = ends;
     const durable = { batch: ends.lastBatch, index: ends.lastIndex };
     this.#commit = new GroupCommit(durable, {
@@ -262,7 +273,8 @@ export class SegmentedLog implements LogStore {
   }
 
   /**
-   * Runs `work`. On a full disk it releases the reserve and retries. Other errors stop the store.
+   * Runs `work`. On a full disk it releases the reserve and retries. Other errors stop the store,
+   * except for damage that a snapshot covers.
    */
   #orFail<Result>(work: () => Result): Result {
     try {
@@ -272,6 +284,7 @@ export class SegmentedLog implements LogStore {
         if (this.#parts.reserve.release()) return this.#orFail(work);
         throw error;
       }
+      if (error instanceof CoveredDamageError) throw error;
       if (error instanceof AssertionError) {
         this.#setFault(error);
         this.#release();

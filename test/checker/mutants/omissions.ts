@@ -40,6 +40,7 @@ import { checkLearnersPromoted, checkMembershipChange } from "../liveness/depart
 import { checkSuccessorElected } from "../liveness/full-disk-liveness";
 import { checkDisksBound, checkLeaderStepsDown } from "../liveness/leadership-liveness";
 import { checkLiveness } from "../liveness/liveness";
+import { damageWhileRunning } from "../log-damage";
 import { flappingLink, killedLeader, lateFollower } from "./failover";
 import { addLearner } from "./growing";
 import { repeatedPowerLoss } from "./idle-restarts";
@@ -236,6 +237,7 @@ export const omissions: Readonly<Record<string, Detection | string>> = {
     const isCut = () => (leader.running?.log.baseIndex ?? 0) > 0;
     stage.demand(LOG_TRUNCATED, isCut, 1000);
   }),
+  cutDamagedLog: { caughtBy: [PROGRESS], script: damageWhileRunning },
 
   refuseSnapshot: "the next heartbeat has the same effect",
   receiveChunk: caughtUpBySnapshot,

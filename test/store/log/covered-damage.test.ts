@@ -98,6 +98,32 @@ test("a garbled range is skipped only if no needed entry follows in its segment"
   }
 });
 
+test("a lost sector within one covered value is skipped", () => {
+  const { damaged, offsetOf } = logOf([command(new Uint8Array(2000).fill(7)), command()]);
+  const rig = damaged(...garble(offsetOf(1) + 512, 512));
+  expect(rig.recover(snapshotAt(1)).log.entries).toMatchObject([{ index: 2 }]);
+});
+
+test("the header of a batch is needed if one of its entries is", () => {
+  const { damaged, offsetOf } = logOf([command(), command()], [command()]);
+  const rig = damaged([offsetOf(1) - 1, 1]);
+  expect(() => rig.recover(snapshotAt(1))).toThrow("damaged at byte");
+  expect(rig.recover(snapshotAt(2)).log.entries).toMatchObject([{ index: 3 }]);
+});
+
+test("a read of a damaged entry stops the store only if no snapshot covers it", () => {
+  const rig = CutLogRig.threeSegments();
+  rig.snapshots = [snapshotAt(1), snapshotAt(20)];
+  for (const name of rig.segmentNames)
+    rig.disk.flipBit(name, FIRST_BATCH_OFFSET + BATCH_HEADER_BYTES + 45);
+  const read = (index: number) => () => rig.store.read(logIndex(index), logIndex(index), 1);
+  expect(read(1)).toThrow(expect.objectContaining({ snapshotIndex: 1 }));
+  expect(read(11)).toThrow(expect.objectContaining({ snapshotIndex: 20 }));
+  expect(rig.fatal).toEqual([]);
+  expect(read(21)).toThrow("is damaged");
+  expect(rig.fatal).toMatchObject([{ code: "log_corrupted" }]);
+});
+
 test.each([0, 20, 200])("a covered segment that is cut to %d bytes is removed later", (size) => {
   const rig = CutLogRig.threeSegments();
   rig.compact(15);

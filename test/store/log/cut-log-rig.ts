@@ -101,6 +101,7 @@ export class CutLogRig extends CrashRig {
       segments: found.segments,
       positions,
       ends,
+      snapshotIndexes: () => this.snapshots.map(({ lastIndex }) => lastIndex).toReversed(),
       hardState,
       reserve,
       limits: this.#limits,

@@ -32,6 +32,7 @@ function event({ after, cause }: ReplicatorChange): string {
     case "client.readRequested":
       return "round.opened";
     case "snapshot.published":
+    case "log.damaged":
       return "log.compacted";
     default:
       return "log.grew";

@@ -1,0 +1,14 @@
+import type { CoveredDamageError } from "../../store/ports";
+import type { RaftHost } from "../raft/raft-host";
+import type { Logger } from "../runtime/logger";
+
+/** Warns of a damaged entry, and discards the log up to the snapshot that covers it. */
+export function discardCoveredDamage(
+  { message, snapshotIndex }: CoveredDamageError,
+  host: Pick<RaftHost, "step">,
+  logger: Logger,
+): void {
+  const facts = { snapshot: snapshotIndex, why: message };
+  logger("warn", "a log entry is damaged, but a snapshot covers it; check the disk", facts);
+  host.step({ type: "log.damaged", snapshotIndex });
+}
