@@ -8,7 +8,12 @@ import { areVoters } from "../checker/liveness/named-nodes";
 import { demandService } from "../checker/liveness/slow-hardware";
 import { compact } from "../checker/mutants/lagging";
 import { onRequest, playScript, type Script } from "../checker/mutants/script";
-import { failOver, type Hardware, onSlowHardware } from "../checker/mutants/slow-hardware";
+import {
+  failOver,
+  type Hardware,
+  onSlowHardware,
+  twoCandidates,
+} from "../checker/mutants/slow-hardware";
 import type { Setup } from "../checker/scenario";
 import { inspect } from "../support/inspect";
 
@@ -97,6 +102,10 @@ test("both followers forward 1 MB at 1 Mbit/s without an election", () => {
     for (const write of writes) write.wait();
     expect(inspect(leader).context.currentTerm).toBe(currentTerm);
   });
+});
+
+test("two candidates with syncs of 5 s need only one term", () => {
+  playScript(twoCandidates, "3", {});
 });
 
 test("the stall limit grows until a sync that exceeds it can commit", () => {

@@ -286,6 +286,29 @@ function isQuorum(context: RaftContext, granted: ReadonlySet<NodeId> | undefined
   return voters.filter((voter) => granted.has(voter.id)).length >= majority(voters.length);
 }
 
+/** A voter syncs the new term and then its vote. The third sync is a margin. */
+const VOTER_SYNCS = 3;
+/** 12 s by default. It limits the delay after a disk has hung. */
+const EXTENSION_TIMEOUTS_MAX = 24;
+
+/**
+ * Deviation: a candidate whose own vote takes longer to sync than its timeout expects the voters to
+ * be as slow. Otherwise two rivals would grant each other's pre-votes, and abandon every term
+ * before its votes arrive. It only delays a campaign. Tested in
+ * `test/simulation/slow-hardware.slow.test.ts`.
+ */
+export const awaitsSlowSyncs = ({ election, id }: RaftContext): boolean =>
+  election !== null && (!election.granted.has(id) || (election.extensionMs ?? 0) > 0);
+
+/** The extension grows with each timeout until the node's own vote is durable, and then runs out. */
+export function extendCampaign({ election, electionDelayMs, id, timing }: RaftContext): RaftUpdate {
+  if (election === null) return NO_UPDATE;
+  const changeMs = election.granted.has(id) ? -electionDelayMs : VOTER_SYNCS * electionDelayMs;
+  const extensionMsMax = EXTENSION_TIMEOUTS_MAX * timing.electionTimeoutMs;
+  const extensionMs = Math.min((election.extensionMs ?? 0) + changeMs, extensionMsMax);
+  return { context: { election: { ...election, extensionMs } } };
+}
+
 /**
  * Keeps a campaign open during the pre-vote that follows its timeout. A vote holds for its whole
  * term. The node's term and log stay as the voters saw them, because it becomes a follower or
@@ -296,16 +319,11 @@ export const keepVotes = ({ election }: RaftContext): RaftUpdate => ({
 });
 
 /** Counts a vote for the campaign that timed out, by the same rules as a candidate. */
-export function recordLateVote(
-  context: RaftContext,
-  event: On<"RequestVoteReply" | "hardState.durable">,
-): RaftUpdate {
+export function recordLateVote(context: RaftContext, event: On<"RequestVoteReply">): RaftUpdate {
   const { election } = context;
   if (election?.lateVotes === undefined) return NO_UPDATE;
   const candidate = { ...context, election: { ...election, granted: election.lateVotes } };
-  const isOwn = event.type === "hardState.durable";
-  const update = isOwn ? recordOwnVote(candidate, event) : recordVote(candidate, event);
-  const lateVotes = update.context?.election?.granted ?? election.lateVotes;
+  const lateVotes = recordVote(candidate, event).context?.election?.granted ?? election.lateVotes;
   return { context: { election: { ...election, lateVotes } } };
 }
 

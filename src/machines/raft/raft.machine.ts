@@ -28,6 +28,9 @@ const onLeaderMessage = {
   ],
 } as const;
 
+/** These run on the transitions to `candidate`, because that state is reentered within a term. */
+const newCampaign = ["beginCampaign", "drawElectionTimeout", "backOff"] as const;
+
 const declineClientRequests = {
   "client.proposed": { actions: "declineProposals" },
   "client.readRequested": { actions: "declineRead" },
@@ -100,7 +103,11 @@ const follower = raftSetup.createStateConfig({
       { actions: "denyVote" },
     ],
     PreVote: { actions: "answerPreVote" },
-    TimeoutNow: { guard: "mayCampaign", target: "#raft.candidate", actions: "campaignAtOnce" },
+    TimeoutNow: {
+      guard: "mayCampaign",
+      target: "#raft.candidate",
+      actions: ["campaignAtOnce", ...newCampaign],
+    },
     "log.durable": { actions: "acknowledgeDurable", ...fastIn("follower.leased") },
     ...declineClientRequests,
     ...ignoreLeaderEvents,
@@ -126,13 +133,12 @@ const preCandidate = raftSetup.createStateConfig({
   always: [
     // On slow hardware, the votes of a campaign arrive after its timeout.
     { guard: "hasLateVoteQuorum", target: "leader" },
-    { guard: "hasVoteQuorum", target: "candidate" },
+    { guard: "hasVoteQuorum", target: "candidate", actions: newCampaign },
   ],
   after: { electionTimeout: { target: "preCandidate", reenter: true } },
   on: {
     PreVoteReply: { actions: "recordPreVote" },
     RequestVoteReply: { actions: "recordLateVote" },
-    "hardState.durable": { actions: "recordLateVote" },
     RequestVote: [
       { guard: "grantsVote", target: "follower", actions: "grantVote" },
       { actions: "denyVote" },
@@ -144,7 +150,7 @@ const preCandidate = raftSetup.createStateConfig({
     ...onLateSnapshot,
     ...declineClientRequests,
     ...ignoreLeaderEvents,
-    ...ignoring("TimeoutNow"),
+    ...ignoring("TimeoutNow", "hardState.durable"),
   },
 });
 
@@ -154,9 +160,13 @@ const preCandidate = raftSetup.createStateConfig({
  * (Raft §5.2). After a timeout it runs another pre-vote before raising the term again.
  */
 const candidate = raftSetup.createStateConfig({
-  entry: ["beginCampaign", "drawElectionTimeout", "backOff"],
   always: { guard: "hasVoteQuorum", target: "leader" },
-  after: { electionTimeout: { target: "preCandidate", actions: "keepVotes" } },
+  after: {
+    electionTimeout: [
+      { guard: "awaitsSlowSyncs", target: "candidate", reenter: true, actions: "extendCampaign" },
+      { target: "preCandidate", actions: "keepVotes" },
+    ],
+  },
   on: {
     "hardState.durable": { actions: "recordOwnVote" },
     RequestVoteReply: { actions: "recordVote" },
@@ -213,7 +223,11 @@ const leader = raftSetup.createStateConfig({
         // leader prevents that by campaigning for the term itself. Writes wait until the election
         // ends.
         transferTimeout: [
-          { guard: "hasSentTimeoutNow", target: "#raft.candidate", actions: "campaignAtOnce" },
+          {
+            guard: "hasSentTimeoutNow",
+            target: "#raft.candidate",
+            actions: ["campaignAtOnce", ...newCampaign],
+          },
           { target: "serving" },
         ],
       },

@@ -106,6 +106,7 @@ const guards = {
     event.peer === context.leaderId,
   mayCampaign: ({ context }: GuardArgs) => mayVote(context),
   isLoneVoter: ({ context }: GuardArgs) => election.isLoneVoter(context),
+  awaitsSlowSyncs: ({ context }: GuardArgs) => election.awaitsSlowSyncs(context),
   hasVoteQuorum: ({ context }: GuardArgs) => election.hasVoteQuorum(context),
   hasLateVoteQuorum: ({ context }: GuardArgs) => election.hasLateVoteQuorum(context),
 
@@ -146,8 +147,9 @@ export const raftSetup = base.extend({
     denyVote: actionOn(["RequestVote"], election.denyVote),
     recordOwnVote: actionOn(["hardState.durable"], election.recordOwnVote),
     recordVote: actionOn(["RequestVoteReply"], election.recordVote),
+    extendCampaign: action(election.extendCampaign),
     keepVotes: action(election.keepVotes),
-    recordLateVote: actionOn(["RequestVoteReply", "hardState.durable"], election.recordLateVote),
+    recordLateVote: actionOn(["RequestVoteReply"], election.recordLateVote),
     endCampaign: action(election.endCampaign),
 
     followLeader: actionOn(["InstallSnapshot"], follower.followLeader),

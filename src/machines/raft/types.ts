@@ -100,6 +100,8 @@ export interface Election {
   readonly granted: ReadonlySet<NodeId>;
   /** Whether the leader requested this election with TimeoutNow, which bypasses leases. */
   readonly transfer: boolean;
+  /** How much longer a candidate waits for votes, because its own took long to sync. */
+  readonly extensionMs?: number;
   /** During a pre-vote: the votes of this node's campaign for `currentTerm`, if that timed out. */
   readonly lateVotes?: ReadonlySet<NodeId>;
 }

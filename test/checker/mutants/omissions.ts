@@ -48,7 +48,7 @@ import { compact, leaveBehind } from "./lagging";
 import { type Mutant, rule } from "./mutant";
 import { stalledFastestPeer } from "./read-rounds";
 import { onRequest, type Stage } from "./script";
-import { distantVoters, largeValue, slowRivals, slowVotes } from "./slow-hardware";
+import { distantVoters, largeValue, slowRivals, slowVotes, twoCandidates } from "./slow-hardware";
 import { undeliverableEntry } from "./stalls";
 
 /** The checks that detect the omission. */
@@ -165,6 +165,7 @@ export const omissions: Readonly<Record<string, Detection | string>> = {
   beginCampaign: detectedBy(ELECTED_BY_MAJORITY),
   recordOwnVote: stalled,
   recordVote: stalled,
+  extendCampaign: { caughtBy: [PROGRESS], script: twoCandidates },
   keepVotes: { caughtBy: [PROGRESS], script: slowVotes },
   recordLateVote: { caughtBy: [PROGRESS], script: slowVotes },
   backOff: { caughtBy: [PROGRESS], script: slowRivals },

@@ -44,17 +44,18 @@ export const onSlowHardware = (
   },
 });
 
+function hasCommitted({ cluster }: Stage["kit"]): boolean {
+  const context = inspect(cluster.leader())?.context;
+  return context !== undefined && hasCommittedInTerm(context);
+}
+
 /** Kills the leader. Its successor must commit within `ms`. */
 export function failOver(
   { demand, kit, run }: Stage,
   ms = recoveryDelayMs(run.scenario.setup),
 ): void {
   kit.kill(kit.leader());
-  const hasCommitted = () => {
-    const context = inspect(kit.cluster.leader())?.context;
-    return context !== undefined && hasCommittedInTerm(context);
-  };
-  demand(PROGRESS, hasCommitted, ms + SPARE_MS);
+  demand(PROGRESS, () => hasCommitted(kit), ms + SPARE_MS);
 }
 
 /** A write must succeed in one exchange, which leaves no time for an election. */
@@ -64,9 +65,25 @@ function writeOnce({ demand, kit, run }: Stage, bytes: number): void {
   demand(STABLE_TERMS, () => written.isAnswered && !written.error, timeoutMs);
 }
 
-/** One term suffices: a sync for the candidate, two for the voter, and one for the first entry. */
-export const slowVotes = onSlowHardware({ syncMs: 5000 }, 3, (stage) => failOver(stage, 4 * 5000));
-export const slowRivals = onSlowHardware({ syncMs: 1200 }, 5, failOver);
+/** One term suffices: the candidate is fast, and the voter syncs a term, a vote and an entry. */
+export const slowVotes = onSlowHardware({ syncMs: 5000 }, 3, (stage) => {
+  const { kit } = stage;
+  for (const { disk } of kit.others(kit.leader()).slice(0, 1)) disk.syncMsMin = 0;
+  failOver(stage, 3 * 5000);
+});
+
+/** After a partition, two nodes campaign for the same term. The third one's vote decides it. */
+export const twoCandidates = onSlowHardware({ syncMs: 5000 }, 3, ({ demand, kit }) => {
+  const countIn = (state: string) =>
+    kit.nodes.filter((node) => inspect(node)?.host.roleStatus.state === state).length;
+  for (const node of kit.nodes) for (const other of kit.others(node)) kit.cut(node, other);
+  kit.until(() => countIn("preCandidate") === 3);
+  kit.heal();
+  kit.until(() => countIn("candidate") === 2);
+  demand(PROGRESS, () => hasCommitted(kit), 4 * 5000 + SPARE_MS);
+});
+
+export const slowRivals = onSlowHardware({ syncMs: 400, roundTripMs: 300 }, 5, failOver);
 export const distantVoters = onSlowHardware({ roundTripMs: 1000 }, 3, failOver);
 export const largeValue = onSlowHardware({ bytesPerMs: MEGABIT }, 3, (stage) =>
   writeOnce(stage, 1_000_000),

@@ -128,6 +128,7 @@ describe("stepping down", () => {
       expect(node.hear({ type: "client.readRequested", read: 8 }).effects).toEqual([
         declinesRead(8),
       ]);
+      node.persisted(node.context.currentTerm, node.context.votedFor);
       node.elapse(2 * timing.electionTimeoutMs);
       while (node.state !== "preCandidate") node.timeOut();
       node.receive(2, preVoteReply(node.context.currentTerm + 1, true));

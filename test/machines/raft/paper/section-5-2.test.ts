@@ -214,9 +214,20 @@ describe("§5.2 a candidate", () => {
     });
   });
 
+  test("waits longer for votes after a slow sync, but not as long as its disk has hung", () => {
+    const node = new MachineDriver(grown);
+    const { electionTimeoutMs } = node.context.timing;
+    campaign(node);
+    expect(node.elapse(100 * electionTimeoutMs)).toEqual({ state: "candidate", effects: [] });
+    node.persisted(4, 1);
+    expect(node.elapse(23 * electionTimeoutMs).state).toBe("candidate");
+    expect(node.elapse(5 * electionTimeoutMs).state).toBe("preCandidate");
+  });
+
   test("§5.2 (c) starts another pre-vote if the election times out", () => {
     const node = new MachineDriver(grown);
     campaign(node);
+    node.persisted(4, 1);
     expect(node.timeOut()).toEqual({
       state: "preCandidate",
       effects: [sends(2, preVote(5, last)), sends(3, preVote(5, last))],

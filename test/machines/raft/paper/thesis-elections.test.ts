@@ -106,6 +106,7 @@ describe('Thesis §9.6 a candidate "only increments its term" once it knows it c
     campaign(node);
     expect(node.receive(4, preVoteReply(4, true))).toEqual({ state: "candidate", effects: [] });
     expect(node.context.election?.granted.size).toBe(0);
+    node.persisted(4, 1);
     preCampaign(node);
     expect(node.receive(4, preVoteReply(4, true))).toEqual({ state: "preCandidate", effects: [] });
     expect(node.receive(5, preVoteReply(4, true)).state).toBe("preCandidate");

@@ -204,6 +204,7 @@ describe("Thesis §3.10 the target's side", () => {
   test("§4.2.3 only the first election after TimeoutNow bypasses leases", () => {
     const node = new MachineDriver(grown);
     node.receive(2, timeoutNow(3));
+    node.persisted(4, 1);
     node.timeOut();
     expect(node.state).toBe("preCandidate");
     node.receive(2, { type: "PreVoteReply", term: hardState(5).term, granted: true });
