@@ -51,6 +51,13 @@ describe("balsa certs", () => {
     expect([app?.subject, app?.subjectAltName]).toEqual(["CN=app", undefined]);
   });
 
+  test("reads a bare port as loopback, like --cluster", async () => {
+    const { certificate, certs } = station();
+    expect((await certs("1=9081")).code).toBe(0);
+    expect(certificate("node-1").checkIP("127.0.0.1")).toBe("127.0.0.1");
+    expect(certificate("node-1").subjectAltName).not.toContain("9081");
+  });
+
   test("adds certificates without overwriting existing files", async () => {
     const { certs, out, read } = station();
     await certs("1=a");

@@ -1,6 +1,7 @@
 /** The `certs` command, which creates a private CA and certificates for nodes and clients. */
 import type { CommandUnknownOpts } from "@commander-js/extra-typings";
 import { isWildcard, parseHostAndPort } from "../../../base/addresses";
+import { expandBarePort } from "../../../base/bare-port";
 import { isNodeName } from "../../../model/enrollment";
 import { readPositive } from "../arguments";
 import type { CertificateSubject, Issued } from "../certs/folder";
@@ -76,7 +77,7 @@ function nodeHolders(nodes: readonly string[]): readonly CertificateSubject[] {
     const [, given = "", address = ""] = /^\s*([^=]+)=(.+?)\s*$/.exec(text) ?? [];
     const id = given.toLowerCase();
     const isNode = isNodeName(id) || /^[1-9]\d*$/.test(id);
-    const host = parseHostAndPort(address)?.host;
+    const host = parseHostAndPort(expandBarePort(address))?.host;
     if (!isNode || host === undefined || isWildcard(host)) {
       throw new UsageError(
         `${JSON.stringify(text)} is not id=host or name=host, such as a=10.0.0.1`,
