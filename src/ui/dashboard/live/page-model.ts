@@ -50,10 +50,7 @@ export class PageModel {
   readonly leader = computed(() => findLeader(this.cluster.nodes.value));
   /** The sides of a network partition, from what each node reports about its own links. */
   readonly sides = computed(() =>
-    findSides(this.cluster.nodes.value, (from, to) => {
-      const peer = this.reportedPeer(from, to) ?? this.reportedPeer(to, from);
-      return peer !== undefined && (peer.link !== "open" || peer.healthy === false);
-    }),
+    findSides(this.cluster.nodes.value, (from, to) => this.reaches(from, to)),
   );
   /** The node that is shown in detail. */
   readonly shownNode = computed(() => {
@@ -84,11 +81,12 @@ export class PageModel {
     effect(() => this.sampleLoad(wallMs.value));
   }
 
-  /** What node `from` reports about `to`. Undefined without a recent report. */
-  private reportedPeer(from: number, to: number) {
+  /** Whether node `from` has recently reported a working link to `to`. */
+  private reaches(from: number, to: number): boolean {
     const feed = this.cluster.feedOf(from);
-    if (feed === null || !this.cluster.isFresh(feed)) return undefined;
-    return feed.live.value?.peers.find(({ id }) => id === to);
+    if (feed === null || !this.cluster.isFresh(feed)) return false;
+    const peer = feed.live.value?.peers.find(({ id }) => id === to);
+    return peer?.link === "open" && peer.healthy !== false;
   }
 
   private sampleLoad(atMs: number): void {

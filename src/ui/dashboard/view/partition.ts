@@ -11,23 +11,24 @@ export interface Side {
 }
 
 /**
- * Returns the groups of responding nodes that have no link to each other, the majority first, and
- * then the nodes that do not respond. Returns no sides unless there are two such groups, because a
- * node that does not respond may simply be down. `isCut` is true for a link known to be down.
+ * Returns the groups of nodes that have no link to each other, the majority first, and then the
+ * nodes that neither the page nor a group reaches. Those may simply be down, so there are no sides
+ * unless two groups respond. `reaches` returns whether `from` reports a working link to `to`.
  */
 export function findSides(
   nodes: readonly Member[],
-  isCut: (from: number, to: number) => boolean,
+  reaches: (from: number, to: number) => boolean,
 ): readonly Side[] {
-  const lost = nodes.filter(({ connectivity }) => connectivity === "lost");
   let groups: (readonly Member[])[] = [];
-  for (const node of nodes.filter((one) => !lost.includes(one))) {
+  for (const node of nodes) {
     const linked = groups.filter((group) =>
-      group.some(({ id }) => !isCut(id, node.id) || !isCut(node.id, id)),
+      group.some(({ id }) => reaches(id, node.id) || reaches(node.id, id)),
     );
     groups = [...groups.filter((group) => !linked.includes(group)), [...linked.flat(), node]];
   }
+  groups = groups.filter((group) => group.some(({ connectivity }) => connectivity === "live"));
   if (groups.length < 2) return [];
+  const lost = nodes.filter((node) => !groups.flat().includes(node));
   const total = countVoters(nodes);
   const sides = groups
     .toSorted((one, other) => countVoters(other) - countVoters(one))

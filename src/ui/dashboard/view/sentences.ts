@@ -41,6 +41,9 @@ function describePartition(nodes: readonly NodeView[], sides: readonly Side[]) {
     return { condition: "down", says: "Network partition: no side has a quorum." };
   const split = `Network partition: ${list(nodesOf("minority"))} cannot reach ${list(majority)}.`;
   const leader = findLeader(majority);
+  // The leader may be a node that the page cannot reach.
+  if (leader === null && majority.some(({ connectivity }) => connectivity === "lost"))
+    return { condition: "degraded", says: split };
   return leader === null
     ? { condition: "down", says: `${split} The majority has no leader yet.` }
     : { condition: "degraded", says: `${split} The majority's leader is ${list([leader])}.` };

@@ -8,7 +8,8 @@ function sidesOf(letters: string, isCut: (from: number, to: number) => boolean) 
     voter: letter !== "l",
     connectivity: letter === "x" ? ("lost" as const) : ("live" as const),
   }));
-  return findSides(nodes, isCut).map(({ ids, kind }) => `${kind} ${ids}`);
+  const reaches = (from: number, to: number) => letters[from - 1] !== "x" && !isCut(from, to);
+  return findSides(nodes, reaches).map(({ ids, kind }) => `${kind} ${ids}`);
 }
 
 const isolating =
@@ -28,5 +29,9 @@ test("a dead node, one broken link and a one-way fault are not partitions", () =
 
 test("a majority needs more than half of all voters", () => {
   expect(sidesOf("vvvvl", isolating(1, 2))).toEqual(["minority 1,2", "minority 3,4,5"]);
-  expect(sidesOf("vvx", isolating(1))).toEqual(["minority 1", "minority 2", "lost 3"]);
+  expect(sidesOf("vvx", () => true)).toEqual(["minority 1", "minority 2", "lost 3"]);
+});
+
+test("a node that only the page cannot reach counts for its side", () => {
+  expect(sidesOf("vvx", isolating(1))).toEqual(["majority 2,3", "minority 1"]);
 });
