@@ -43,6 +43,7 @@ async function expectSides(browser: Browser, folder: DevFolder, size: number): P
     }
     await waitForElement(page, `[data-side="majority"][data-nodes="${majority}"]`);
     await waitForElement(page, `[data-side="minority"][data-nodes="${minority}"]`);
+    await waitForElements(page, '.node[data-presence="live"]', size);
     await waitForElement(page, ".why-says >> text=/^Network partition: .* leader is node/");
     await waitForElement(page, '.link[data-kind="append"]');
     await eventually(
@@ -54,11 +55,12 @@ async function expectSides(browser: Browser, folder: DevFolder, size: number): P
       await page.screenshot({ path: join(shotsDirectory, `partition-${size}-${name}.png`) });
     }
     if (name === "phone") {
-      // On a slow machine, the cards change their colours during the scan.
-      const violations = await accessibilityViolations(page);
-      expect(violations.filter((text) => text.includes("partition-"))).toEqual([]);
+      expect(await accessibilityViolations(page)).toEqual([]);
       await folder.balsa("dev heal");
       await waitForElements(page, ".partition-side", 0);
+      await folder.balsa(`dev kill ${majority[0]}`);
+      await waitForElement(page, '.log-row[data-presence="lost"]');
+      expect(await accessibilityViolations(page)).toEqual([]);
     }
     await page.close();
   }
