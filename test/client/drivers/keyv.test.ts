@@ -1,4 +1,4 @@
-/** `balsa/keyv` through Keyv. `test/cluster/install` also runs Keyv 6 and Keyv's test suite. */
+/** `balsa/keyv` through Keyv. `test/cluster/install` also runs Keyv's own test suite. */
 import { expect, test } from "bun:test";
 import { KeyvBalsa } from "balsa/keyv";
 import { startBalsa } from "balsa/testing";

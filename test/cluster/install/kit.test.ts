@@ -4,7 +4,6 @@ import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:f
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { projectRoot } from "../../architecture/source";
-import { runProgram } from "../../support/run-program";
 import { pack, run } from "./without-bun";
 
 const app = mkdtempSync(join(tmpdir(), "balsa-kit-"));
@@ -33,11 +32,6 @@ test("the examples and Keyv's test suite pass under vitest", async () => {
   const report = await run(app, "node", "node_modules/vitest/vitest.mjs", "run", "--no-color");
   expect(report).toMatch(/Test Files +3 passed \(3\)/);
   console.log(/Tests .*/.exec(report)?.[0]);
-});
-
-test("the Keyv store works with Keyv 6", async () => {
-  const command = [process.execPath, "test", "./keyv6-on-bun.mjs"];
-  expect((await runProgram(command, { cwd: app })).stderr).toMatch(/ 3 pass\n 0 fail/);
 });
 
 test("the kit works under node:test, with require", async () => {

@@ -1,4 +1,4 @@
-/** `balsa/keyv` through Keyv 6, which does not support Node 20. */
+/** `balsa/keyv` through Keyv 6. `keyv6.slow.test.ts` runs this file. */
 import { expect, test } from "bun:test";
 import { KeyvBalsa } from "balsa/keyv";
 import { startBalsa } from "balsa/testing";
