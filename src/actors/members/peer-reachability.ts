@@ -77,7 +77,7 @@ export function missingQuorumMessage(
 
 /** Whether the link failed because the peer accepted the connection but did not respond. */
 const isUnresponsive = (reason: string | null): boolean =>
-  reason !== null && /^(silent for|no handshake within)/.test(reason);
+  reason?.startsWith("no handshake within") === true;
 
 /** Example: "node 2 unreachable for 14 s: connection refused". */
 export function unreachableMessage(

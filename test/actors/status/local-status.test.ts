@@ -74,7 +74,10 @@ test.each([
   [{ state: "connecting" }, "unreachable for 2 s: this node is still connecting to it"],
   [{ state: "handshaking" }, "unreachable for 2 s: it accepted the connection but has not"],
   [{ state: "backoff" }, "unreachable for 2 s: this node is waiting to reconnect"],
-  [{ state: "backoff", reason: "silent for 1 s" }, "unreachable for 2 s: silent for 1 s: its host"],
+  [
+    { state: "backoff", reason: "no handshake within 1 s" },
+    "unreachable for 2 s: no handshake within 1 s: its host",
+  ],
   [
     { state: "backoff", hasInbound: true },
     "reaches this node, but this node cannot reach it: this",
@@ -84,6 +87,11 @@ test.each([
 ])("a peer with the link %j is described as %p", (link, text) => {
   const peer = { id: 2, silenceMs: 2000, link: link && { reason: null, ...link } };
   expect(unreachableMessage(peer, 9000)).toStartWith(`node 2 ${text}`);
+});
+
+test("silence on a link does not imply that the peer's host is reachable", () => {
+  const peer = { id: 2, silenceMs: 2000, link: { state: "backoff", reason: "silent for 1 s" } };
+  expect(unreachableMessage(peer, 9000)).toBe("node 2 unreachable for 2 s: silent for 1 s");
 });
 
 test("a node without a leader names what it lacks", () => {
