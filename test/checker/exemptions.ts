@@ -14,6 +14,8 @@ export const EXEMPTIONS = {
   lostVotes: "Lost disks",
   /** The durable image of a disk is not recovered while it contains a corrupted file. */
   damagedImage: "Lost disks",
+  /** A damaged log may be discarded up to the newest snapshot, so the older one is no fallback. */
+  damagedLog: "Lost disks",
   /** A node that may be unable to start is left out of the liveness phase, or wiped if named. */
   lostNode: "Lost disks",
   /** Whole disks are lost only on a minority, and only if the other nodes can detect it. */
@@ -44,6 +46,7 @@ export type Exemption = keyof typeof EXEMPTIONS;
 /** The errors with which a node may stop after each fault, as docs/recovery.md specifies them. */
 export const STOP_CODES = {
   failedSync: ["fsync_failed", "write_failed"],
+  failedSyncAtStart: ["fsync_failed", "write_failed", "data_unreadable"],
   readOnlyDisk: ["fsync_failed", "write_failed", "data_unreadable"],
   noSpaceToStart: ["disk_full"],
   noSpaceForMarker: ["write_failed", "disk_full"],

@@ -43,7 +43,7 @@ const flipIn = (node: SimulatedNode, { end, name, start }: StoredRecord, random:
 
 /**
  * Bits flip on two nodes in records that their snapshots cover, and that the third node still
- * needs. No exemption applies, so no node may stop or lose an entry.
+ * needs. No loss is recorded, so no node may stop or lose an entry.
  */
 export const coveredDamage: Script = {
   seedsMax: 1,

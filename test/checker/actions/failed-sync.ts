@@ -23,7 +23,7 @@ export const failedSync: ActionKind<Params> = {
     victim.diskFault = ({ kind, name }) => {
       if (kind !== "sync" || !name.startsWith(file)) return null;
       victim.diskFault = () => null;
-      run.exemptions.allowStop(victim, "failedSync");
+      run.exemptions.allowStop(victim, victim.running ? "failedSync" : "failedSyncAtStart");
       return { kind: "ioError" };
     };
     run.later(downMs, () => victim.boot());

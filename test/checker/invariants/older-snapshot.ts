@@ -10,7 +10,7 @@ import { isSegment } from "./stored-log";
  */
 export const olderSnapshot: Invariant = {
   name: OLDER_SNAPSHOT_COVERED,
-  watch: ({ rottenOf }, violate) => ({
+  watch: ({ exemptions, rottenOf }, violate) => ({
     onChanged(node, after, before) {
       const { baseIndex } = after.log;
       if (before === null || baseIndex === before.log.baseIndex || node.process.isOver) return;
@@ -19,7 +19,7 @@ export const olderSnapshot: Invariant = {
       if (receiving && snapshot && isSameSnapshot(receiving.snapshot, snapshot)) return;
       const [, older] = node.running?.snapshots.published ?? [];
       if (baseIndex <= (older?.lastIndex ?? 0)) return;
-      if ([...rottenOf(node)].some(isSegment)) return;
+      if (exemptions.applies("damagedLog", [...rottenOf(node)].some(isSegment))) return;
       violate(`node ${node.id} truncates to ${baseIndex}, past snapshot ${older?.lastIndex}`);
     },
   }),
