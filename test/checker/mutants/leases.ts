@@ -225,9 +225,10 @@ export const leaseMutants: readonly Mutant[] = [
           kit.boot(node);
         }
         const behind = kit.leader({ except: [ahead] });
+        kit.partition([ahead], [behind]);
+        kit.until(() => !leads(ahead) && !leads(behind));
         kit.heal();
         kit.isolate(behind);
-        kit.until(() => !leads(ahead) && !leads(behind));
         kit.until(() => leads(ahead));
         kit.heal();
         kit.partition([ahead, behind], kit.others(ahead, behind));
