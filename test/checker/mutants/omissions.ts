@@ -12,6 +12,7 @@ import {
   DISKS_BOUND,
   ELECTED_BY_MAJORITY,
   ELECTION_RESTRICTION,
+  ELECTION_SAFETY,
   ENROLLMENT,
   FAILOVER,
   FULL_DISK_LIVENESS,
@@ -138,7 +139,8 @@ const stalled = withoutFaults(PROGRESS);
 
 export const omissions: Readonly<Record<string, Detection | string>> = {
   deliver: stalled,
-  supersedeTerm: detectedBy(ELECTED_BY_MAJORITY),
+  // A leader keeps its role in the higher term, which may already have a leader.
+  supersedeTerm: detectedBy(ELECTED_BY_MAJORITY, ELECTION_SAFETY),
   adoptTerm: detectedBy(ELECTION_RESTRICTION),
   // A resumed leader gets the new term from its followers' replies.
   answerWithOwnTerm: detectedByScript(OLD_LEADER_STEPS_DOWN, (stage) => {
