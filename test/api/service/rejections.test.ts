@@ -5,7 +5,6 @@ import {
   rejectionError,
   unwrapResult,
 } from "../../../src/api/service/rejections";
-import { AssertionError } from "../../../src/base/assert";
 
 test.each([
   ["too_large", ["tooManyKeys", "leaseIsFull"]],
@@ -34,14 +33,14 @@ test.each([
   }
 });
 
-test("a result of another kind is a client's error only if it is a rejection", () => {
+test("a result of another kind is a rejection or a mismatch", () => {
   const result = { kind: "set" };
   expect(unwrapResult("set", result)).toBe(result);
   expect(() => unwrapResult("set", { kind: "refused", reason: "compacted" })).toThrow(
     "is compacted",
   );
   expect(() => unwrapResult("set", { kind: "idempotencyMismatch" })).toThrow("already used");
-  expect(() => unwrapResult("txn", result)).toThrow(AssertionError);
+  expect(() => unwrapResult("txn", result)).toThrow("does not match this node's state");
 });
 
 test.each([
