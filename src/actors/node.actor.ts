@@ -29,7 +29,8 @@ export class NodeActor {
   readonly raft: RaftHost;
   /** Currently connected peers, used to log each connection once. */
   readonly #connectedPeers = new Set<NodeId>();
-  #onSuccessor: () => void = () => {};
+  /** Completes the hand-over in progress, if there is one. */
+  #finishHandOver: (() => void) | null = null;
   #hasLeft = false;
   /** When this node last reconnected to its leader without a backoff. */
   #redialledAtMs = Number.NEGATIVE_INFINITY;
@@ -133,11 +134,13 @@ export class NodeActor {
     // There is no node to transfer it to.
     if (this.parts.host.isServing) return Promise.resolve();
     return new Promise((resolve) => {
-      const timer = clock.setTimeout(resolve, limits.handOverTimeoutMs);
-      this.#onSuccessor = () => {
+      const finish = () => {
+        this.#finishHandOver = null;
         clock.clearTimeout(timer);
         resolve();
       };
+      const timer = clock.setTimeout(finish, limits.handOverTimeoutMs);
+      this.#finishHandOver = finish;
     });
   }
 
@@ -171,7 +174,13 @@ export class NodeActor {
       const message = this.#describeRole(after, before);
       this.#options.logger("info", message, message.includes(cause) ? { term } : { term, cause });
     }
-    if (after.leaderId !== null && after.state !== "leader") this.#onSuccessor();
+    if (this.#finishHandOver === null) return;
+    if (after.state !== "leader") {
+      if (after.leaderId !== null) this.#finishHandOver();
+    } else if (isOtherTransfer && after.transferTo === null) {
+      // On slow hardware, the transfer times out before the last writes are committed.
+      this.parts.host.step({ type: "transfer.requested", to: null });
+    }
   }
 
   #describeRole({ leaderId, state, term, transferTo }: RoleStatus, before: RoleStatus): string {

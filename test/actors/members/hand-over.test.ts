@@ -2,6 +2,7 @@
 import { expect, test } from "bun:test";
 import { defaultLimits } from "../../../src/actors/limits";
 import { simulate } from "../../../src/simulation";
+import { applyConditions, DEFAULT_TIMING } from "../../checker/conditions";
 
 /** Starts the hand-over of a node, and returns the virtual time until it is over. */
 async function handOver(nodes: number, choose: (sim) => unknown): Promise<number> {
@@ -40,4 +41,20 @@ test("a leader whose followers do not respond waits until the timeout", async ()
     return sim.leader();
   });
   expect(waitedMs - defaultLimits.handOverTimeoutMs).toBeWithin(0, 20);
+});
+
+test("a leader hands over after a write that takes longer than an election timeout", () => {
+  const sim = simulate({ seed: 1, nodes: 3, limits: defaultLimits, timing: DEFAULT_TIMING });
+  sim.set("key", "value").wait();
+  sim.run(1000);
+  const leader = sim.leader();
+  applyConditions(sim.cluster, { fromMs: 0, syncMs: 700 });
+  const write = sim.set("key", "slow", { on: leader });
+  sim.run(10);
+  void leader.running.actor.handOver();
+  sim.run(defaultLimits.handOverTimeoutMs);
+  write.wait();
+  expect(leader.running.actor.raft.role).not.toBe("Leader");
+  sim.run(3000);
+  expect(sim.leader().id).not.toBe(leader.id);
 });
