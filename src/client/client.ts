@@ -424,9 +424,10 @@ export class Client extends Namespace {
     const { signal, waitMs = Number.POSITIVE_INFINITY } = options;
     const endsAtMs = runtime.nowMs() + waitMs;
     const remainingMs = () => Math.max(0, endsAtMs - runtime.nowMs());
+    let latencyMs = 0;
     // With `waitMs: 0` the normal timeout applies. Otherwise the remaining wait sets it.
     const timeoutMs = () =>
-      waitMs === 0 ? options.timeoutMs : waitRequestTimeoutMs(remainingMs());
+      waitMs === 0 ? options.timeoutMs : waitRequestTimeoutMs(remainingMs(), latencyMs);
     /** Null until the first lease is granted. */
     let calls: Calls | null = null;
     let lease: Lease | undefined;
@@ -434,6 +435,7 @@ export class Client extends Namespace {
       const bounded = calls === null ? options : { ...options, timeoutMs: timeoutMs() };
       const grant = () => this.grant(bounded, { outlastsOutages: true });
       lease ??= await longRequests.lockGrants.run(grant, signal);
+      latencyMs = lease.latencyMs;
       // Starts at the node that granted the lease, because it is known to respond.
       calls ??= this.calls.fork();
       const request = { ...options, timeoutMs: timeoutMs(), waitMs: remainingMs() };

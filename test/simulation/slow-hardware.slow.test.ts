@@ -123,3 +123,38 @@ test("a renewal may take as long as its caller allows", () => {
     expect(results).toEqual([[0]]);
   });
 });
+
+/** Two programs compete for a lock, and each holds it for a TTL. Returns what they observe. */
+function competeForLock(syncMs: number, ttlMs: number, timeoutMs: number): string[] {
+  const events: string[] = [];
+  play({ syncMs }, {}, ({ demand, kit, run }) => {
+    const holders: (() => void)[] = [];
+    let finished = 0;
+    const work = async () => {
+      events.push("acquired");
+      await new Promise<void>((release) => holders.push(release));
+      events.push("done");
+    };
+    for (const name of ["first", "second"]) {
+      run.programs.start(name, async (host) => {
+        const client = host.createClient({ timeoutMs });
+        await client.lock("slow", work, { ttlMs }).catch(({ code }) => events.push(code));
+        finished++;
+      });
+    }
+    for (const turn of [0, 1]) {
+      demand(PROGRESS, () => holders.length > turn, 3 * timeoutMs);
+      kit.run(ttlMs);
+      holders[turn]();
+    }
+    demand(PROGRESS, () => finished === 2, timeoutMs);
+  });
+  return events;
+}
+
+test.each([
+  [1200, 15_000],
+  [5000, 60_000],
+])("with syncs of %i ms, a lock with a TTL of %i ms is kept and passed on", (syncMs, ttlMs) => {
+  expect(competeForLock(syncMs, ttlMs, ttlMs)).toEqual(["acquired", "done", "acquired", "done"]);
+});

@@ -124,7 +124,8 @@ export class Leases {
       return null;
     });
     if (renewed?.has(lease)) return;
-    await this.sendRenewal(isLeaseAnswer, { method: "PUT", path: leasePath(lease) }, options);
+    const bounds = { ...options, timeoutMs: Math.min(options.timeoutMs, batchTimeoutMs) };
+    await this.sendRenewal(isLeaseAnswer, { method: "PUT", path: leasePath(lease) }, bounds);
   }
 
   /**
@@ -204,7 +205,8 @@ export class Leases {
       const result = await this.sendRenewal(isRenewedAnswer, request, { timeoutMs });
       return new Set(result.renewed.map(({ lease }) => lease));
     });
-    const batch: Batch = { leases: [], timeoutMs: TIMEOUT_MS_DEFAULT, renewed };
+    const timeoutMs = Math.max(TIMEOUT_MS_DEFAULT, this.calls.limits.timeoutMs);
+    const batch: Batch = { leases: [], timeoutMs, renewed };
     this.batch = batch;
     return batch;
   }
@@ -222,6 +224,7 @@ export class Leases {
       retryPolicy: "read",
       lane: "renewal",
       confirmsDenial: true,
+      isBackground: true,
       shape,
       send: jsonRequest(request),
     } as const;

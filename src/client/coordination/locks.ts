@@ -17,7 +17,12 @@ import { isSafeInUrl } from "../keys/key-operation";
 import { type InputValue, txnBody } from "../keys/txn";
 import { isClientError } from "../model/errors";
 import type { EventOptions } from "../model/events";
-import { LOCK_TRY_MS, LOCK_WAIT_MS_MAX, TIMER_MS_MAX } from "../model/limits";
+import {
+  LOCK_TRY_MS,
+  LOCK_WAIT_MS_MAX,
+  SERVER_TIMEOUT_MS_MAX,
+  TIMER_MS_MAX,
+} from "../model/limits";
 import type { Leader, LockAnswer } from "../model/responses";
 import { isLeaderAnswer, isLockAnswer } from "../model/responses";
 import type { Acquired } from "../model/results";
@@ -64,9 +69,18 @@ export const isRetryableLockError = (error: unknown): boolean =>
 /** The extra time allowed for the last response after the wait has expired. */
 const WAIT_MARGIN_MS = 3_000;
 
-/** Returns the request timeout for a wait that has `remainingMs` left. */
-export const waitRequestTimeoutMs = (remainingMs: number): number =>
-  remainingMs > LOCK_TRY_MS ? LOCK_TRY_MS : remainingMs + WAIT_MARGIN_MS;
+/** A lock request needs a read and two commits, each of which may wait for an earlier sync. */
+const LATENCIES_PER_REQUEST = 5;
+
+/**
+ * Returns the request timeout for a wait that has `remainingMs` left, in a cluster whose last write
+ * took `latencyMs`.
+ */
+export function waitRequestTimeoutMs(remainingMs: number, latencyMs: number): number {
+  const neededMs = Math.min(LATENCIES_PER_REQUEST * latencyMs, SERVER_TIMEOUT_MS_MAX);
+  const limitMs = Math.max(LOCK_TRY_MS, neededMs);
+  return remainingMs > limitMs ? limitMs : remainingMs + WAIT_MARGIN_MS;
+}
 
 /**
  * Requests a lock and waits for it. Calling again with the same lease keeps the queue position.
@@ -77,7 +91,7 @@ export async function acquire(
   { lease, path }: { readonly lease: Lease; readonly path: string },
   {
     signal,
-    timeoutMs = LOCK_TRY_MS,
+    timeoutMs = waitRequestTimeoutMs(Number.POSITIVE_INFINITY, lease.latencyMs),
     value = "",
     waitMs,
   }: LockOptions & { readonly waitMs: number },
@@ -98,7 +112,7 @@ export async function acquire(
       const acquired =
         data instanceof Subscription ? await request.wait(data, options.signal) : data;
       if (acquired !== null) return checkName(acquired, nameInPath(path));
-      options.timeoutMs = waitRequestTimeoutMs(request.remainingMs);
+      options.timeoutMs = waitRequestTimeoutMs(request.remainingMs, lease.latencyMs);
     }
   } catch (error) {
     lease.signal.throwIfAborted();

@@ -40,6 +40,12 @@ export class Lease {
   /** Pass this as `lease` to `set` or a transaction to attach a key to the lease. */
   readonly id: string;
   readonly ttlMs: number;
+  /**
+   * How long the last successful grant or renewal took.
+   *
+   * @internal
+   */
+  latencyMs: number;
   private readonly lost = new AbortController();
   /** When the last successful renewal was sent. The TTL counts from this time. */
   private renewedAtMs: number;
@@ -58,6 +64,7 @@ export class Lease {
     this.id = lease;
     this.ttlMs = ttl_ms;
     this.renewedAtMs = renewedAtMs;
+    this.latencyMs = runtime.nowMs() - renewedAtMs;
     this.outlastsOutages = outlastsOutages;
     this.emit = emit;
     void this.keepAlive();
@@ -215,6 +222,7 @@ export class Lease {
         const batchTimeoutMs = this.ttlMs * (LOST_AFTER - RENEWED_AFTER);
         await this.leases.renewTogether(this.id, { batchTimeoutMs, timeoutMs, signal });
         this.renewedAtMs = sentAtMs;
+        this.latencyMs = runtime.nowMs() - sentAtMs;
         this.emit({ source: "lease", type: "renewed", name: this.id, message: "renewed" });
       } catch (error) {
         // Other failures may be transient, so they are retried until the lease is lost.

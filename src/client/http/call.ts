@@ -66,6 +66,11 @@ export interface Call<Data> {
   /** Marks a slow operation, for which one attempt may use the whole timeout. */
   readonly isLong?: boolean;
   /**
+   * Only the deadline matters, so an attempt gets its whole share of the remaining time. Shorter
+   * attempts would use that time up on a slow cluster.
+   */
+  readonly isBackground?: boolean;
+  /**
    * How a call that is not batched waits for its turn; see `AttemptQueue`. A `stream` never waits,
    * and its request can outlive the call. `lease` is for grants and revocations.
    */

@@ -72,7 +72,7 @@ export const RENEWAL_BATCH_DELAY_MS = 10;
 export { LEASES_RENEWED_MAX } from "../../model/limits";
 /**
  * The timeout of one request that waits for a lock. If the node hangs, a free lock stays unused for
- * at most this long, which matches the delay after a holder crashes.
+ * at most this long, which matches the delay after a holder crashes. It grows on a slow cluster.
  */
 export const LOCK_TRY_MS = LEASE_TTL_MS_DEFAULT;
 /** The maximum lock wait per request, and the maximum number of keys and prefixes per watch. */
