@@ -300,7 +300,7 @@ const EXTENSION_TIMEOUTS_MAX = 24;
 export const awaitsSlowSyncs = ({ election, id }: RaftContext): boolean =>
   election !== null && (!election.granted.has(id) || (election.extensionMs ?? 0) > 0);
 
-/** The extension grows with each timeout until the node's own vote is durable, and then runs out. */
+/** The extension grows with each timeout until the node's own vote is durable, then runs out. */
 export function extendCampaign({ election, electionDelayMs, id, timing }: RaftContext): RaftUpdate {
   if (election === null) return NO_UPDATE;
   const changeMs = election.granted.has(id) ? -electionDelayMs : VOTER_SYNCS * electionDelayMs;
