@@ -144,14 +144,15 @@ export class Survivor {
     if (this.damages.length > 0 || this.lostUpTo !== null) this.keepOriginals();
     // The ID changes first, so that the survivor never leads under the old one.
     if (clusterId !== null) writeIdentity(files, { ...this.identity, clusterId });
-    // With either file, the next start would discard the recovered data.
-    removeCorruptionMarker(files);
-    clearRollbackMark(files);
     const hardState = { term: history.term, votedFor: null };
     const slot = { ...(this.#slot ?? initialSlot), hardState };
     // A node that has lost its vote must remain unable to start until it is the only voter.
     if (this.#slot !== null) HardStateFile.create(files, slot);
     this.#publishSnapshot(history);
+    // Until here, the markers keep this data out of the old cluster. A start with a marker discards
+    // the snapshot too, so `lostUpTo` must outlast them.
+    removeCorruptionMarker(files);
+    clearRollbackMark(files);
     const mark = { batch: slot.mark.batch + 1, index };
     const head = { previousBatch: mark.batch, previousIndex: index };
     withSegments(files, (all) => {

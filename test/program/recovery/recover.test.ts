@@ -14,10 +14,16 @@ import {
   term,
 } from "../../../src/model/types";
 import { planRecovery } from "../../../src/program/recovery/recover";
+import {
+  CORRUPTION_MARKER_FILE,
+  writeCorruptionMarker,
+} from "../../../src/store/directory/corruption-marker";
+import { markRolledBack, ROLLBACK_FILE } from "../../../src/store/directory/damage-records";
 import { HARD_STATE_FILE } from "../../../src/store/directory/hard-state";
 import type { OpenedStore } from "../../../src/store/directory/open-store";
 import { RESTORE_STEP } from "../../../src/store/directory/restore";
 import { Survivor as SurvivorData } from "../../../src/store/directory/survivor";
+import type { FileSystem } from "../../../src/store/ports";
 import { readSegment } from "../../checker/invariants/stored-log";
 import { SEGMENT } from "../../store/log/damaged-log";
 import { founders, StoreRig } from "../../store/store-rig";
@@ -222,6 +228,55 @@ describe("recovery", () => {
       if (original) expect(survivor.bytesOf(`original-${SEGMENT}`)).toEqual(original);
     }
     expect(seen).toEqual(new Set([3, 1]));
+  });
+});
+
+describe("a recovery that crashes at any operation", () => {
+  const markCorrupt = (files: FileSystem) =>
+    writeCorruptionMarker(files, { upTo: logIndex(2), reason: "its state differs" });
+
+  /** Below level 6 the cluster ID stays, so the old cluster would accept these nodes. */
+  function* crashed(mark: (files: FileSystem) => void): Generator<Survivor> {
+    const prepare = () => {
+      const survivor = Survivor.withEntries(1).raiseLevel(5);
+      mark(survivor.rig.disk.mount(survivor.rig.clock));
+      return survivor;
+    };
+    const whole = prepare();
+    const count = whole.rig.operationsOf(() => whole.recover());
+    for (let operation = 0; operation <= count; operation++) {
+      const survivor = prepare();
+      survivor.rig.dieAt(operation);
+      survivor.rig.survives(() => survivor.recover());
+      survivor.rig.disk.crash(randomFrom(operation).random);
+      survivor.rig.disk.onOperation = () => null;
+      yield survivor;
+    }
+  }
+
+  test.each([
+    [CORRUPTION_MARKER_FILE, markCorrupt],
+    [ROLLBACK_FILE, markRolledBack],
+  ])("keeps %s until the node is the only voter, and can be repeated", (marker, mark) => {
+    const seen = new Set<string>();
+    for (const survivor of crashed(mark)) {
+      const { disk } = survivor.rig;
+      const { voters } = survivor.read().configuration;
+      seen.add(`${disk.has(marker) ? "marked" : "unmarked"}, ${voters.length}`);
+      survivor.recover();
+      expect([disk.has(marker), survivor.open().projection.level]).toEqual([false, 5]);
+    }
+    expect(seen).toEqual(new Set(["marked, 3", "marked, 1", "unmarked, 1"]));
+  });
+
+  test("lets a corrupt node start either alone, or without its data and its vote", () => {
+    const seen = new Set<string>();
+    for (const survivor of crashed(markCorrupt)) {
+      const opened = survivor.open();
+      const { lostUpTo } = opened.recovered;
+      seen.add(`${inForce(opened).voters.length}, has ${opened.store.lastIndex}, lost ${lostUpTo}`);
+    }
+    expect(seen).toEqual(new Set(["3, has 0, lost 2", "1, has 3, lost null"]));
   });
 });
 
