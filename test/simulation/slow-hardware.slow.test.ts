@@ -2,7 +2,7 @@
 import { describe, expect, test } from "bun:test";
 import { createHash } from "node:crypto";
 import { defaultWindow } from "../../src/machines/raft/progress";
-import { ENROLLMENT, LEARNERS_PROMOTED, PROGRESS } from "../checker/check-names";
+import { ENROLLMENT, PROGRESS } from "../checker/check-names";
 import { applyConditions, DEFAULT_TIMING, MEGABIT, recoveryDelayMs } from "../checker/conditions";
 import { areVoters } from "../checker/liveness/named-nodes";
 import { demandService } from "../checker/liveness/slow-hardware";
@@ -12,6 +12,7 @@ import {
   failOver,
   type Hardware,
   onSlowHardware,
+  promoteUnderWrites,
   twoCandidates,
 } from "../checker/mutants/slow-hardware";
 import type { Setup } from "../checker/scenario";
@@ -69,15 +70,9 @@ describe.each(Object.entries(HARDWARE))("with %s", (_, hardware) => {
   });
 
   test("a learner is promoted under steady writes", () => {
-    play(hardware, {}, ({ demand, kit, run }) => {
-      demandService(run, kit.nodes, 1, SOON_MS);
-      const on = kit.leader();
-      kit.addMember(kit.join(), { timeoutMs: 30_000 }).wait();
-      for (let writes = 0; writes < 200 && !areVoters(run, kit.nodes); writes++) {
-        kit.set("key", `${writes}`, { on, timeoutMs: 30_000 });
-        kit.run(300);
-      }
-      demand(LEARNERS_PROMOTED, () => areVoters(run, kit.nodes), 0);
+    play(hardware, {}, (stage) => {
+      demandService(stage.run, stage.kit.nodes, 1, SOON_MS);
+      promoteUnderWrites(stage, 200);
     });
   });
 
@@ -106,10 +101,6 @@ test("both followers forward 1 MB at 1 Mbit/s without an election", () => {
 
 test("two candidates with syncs of 5 s need only one term", () => {
   playScript(twoCandidates, "3", {});
-});
-
-test("the stall limit grows until a sync that exceeds it can commit", () => {
-  play({ syncMs: 8000 }, {}, failOver);
 });
 
 test("a renewal may take as long as its caller allows", () => {

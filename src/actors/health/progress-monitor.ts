@@ -210,11 +210,16 @@ export class ProgressMonitor implements Module {
       const transfer = host.context.leadership?.progress.get(voter)?.transfer ?? null;
       return transfer !== null && transfer.acknowledgedBytes === transfer.snapshot.byteLength;
     });
-    const failedTerms = Math.max(0, host.context.currentTerm - projection.appliedTerm - 1);
-    const stallMsMax = limits.leaderStallMsMax * 2 ** Math.min(failedTerms, STALL_DOUBLINGS_MAX);
+    const stallMsMax = limits.leaderStallMsMax * this.stallFactor;
     if (!isLoading) return stallMsMax;
     const { dataBytes, historyBytes } = projection.memoryUsage;
     return stallMsMax + (dataBytes + historyBytes) / limits.loadBytesPerMsMin;
+  }
+
+  private get stallFactor(): number {
+    const { host, projection } = this.#options;
+    const failedTerms = Math.max(0, host.context.currentTerm - projection.appliedTerm - 1);
+    return 2 ** Math.min(failedTerms, STALL_DOUBLINGS_MAX);
   }
 
   /** Returns null unless this node leads. */

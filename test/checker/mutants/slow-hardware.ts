@@ -1,21 +1,34 @@
 /** Clusters with default flags on slow hardware, and bugs that mistake slow for dead. */
+import { createHash } from "node:crypto";
 import { ProgressMonitor } from "../../../src/actors/health/progress-monitor";
 import { RetryState } from "../../../src/client/calls/retry-state";
+import { Leases } from "../../../src/client/coordination/leases";
+import { TIMEOUT_MS_DEFAULT } from "../../../src/client/model/limits";
 import { updated } from "../../../src/machines/raft/context";
 import { hasVoteQuorum } from "../../../src/machines/raft/election";
 import { receiveEntries } from "../../../src/machines/raft/follower";
 import { countBytesAsContact, hasCommittedInTerm } from "../../../src/machines/raft/leader";
 import { hasHeardQuorum } from "../../../src/machines/raft/leadership";
+import { advanceCatchUp, promoteLearners } from "../../../src/machines/raft/membership";
 import { inspect } from "../../support/inspect";
-import { ELECTED_BY_MAJORITY, MATCH_INDEX, PROGRESS, STABLE_TERMS } from "../check-names";
 import {
+  ELECTED_BY_MAJORITY,
+  LEARNERS_PROMOTED,
+  MATCH_INDEX,
+  PROGRESS,
+  STABLE_TERMS,
+} from "../check-names";
+import {
+  applyConditions,
   type Conditions,
   DEFAULT_TIMING,
   exchangeMs,
   MEGABIT,
   recoveryDelayMs,
 } from "../conditions";
-import { type Mutant, replace, ruleOn } from "./mutant";
+import { areVoters } from "../liveness/named-nodes";
+import { compact } from "./lagging";
+import { type Mutant, replace, rule, ruleOn } from "./mutant";
 import type { Script, Stage } from "./script";
 
 /** By then a new cluster has a leader and the highest command level. */
@@ -106,7 +119,113 @@ const longCall = onSlowHardware({ syncMs: 5000 }, 3, ({ demand, run }) => {
   demand(PROGRESS, () => isWritten, timeoutMs);
 });
 
+/** The lease must outlive its TTL while other writes keep the disks busy. */
+const longLease = onSlowHardware({ syncMs: 5000 }, 3, ({ demand, kit, run }) => {
+  const ttlMs = 60_000;
+  let lost: AbortSignal | undefined;
+  run.programs.start("holder", async (host) => {
+    lost = (await host.createClient({ timeoutMs: ttlMs }).lease({ ttlMs })).signal;
+  });
+  demand(PROGRESS, () => lost !== undefined, ttlMs);
+  for (let elapsedMs = 0; elapsedMs < ttlMs; elapsedMs += 2000) {
+    kit.set("key", `${elapsedMs}`, { timeoutMs: ttlMs });
+    kit.run(2000);
+  }
+  demand(PROGRESS, () => lost?.aborted === false, 0);
+});
+
+/** Adds a learner, which must become a voter although the log never stops growing. */
+export function promoteUnderWrites({ demand, kit, run }: Stage, writesMax: number): void {
+  const on = kit.leader();
+  kit.addMember(kit.join(), { timeoutMs: 30_000 }).wait();
+  for (let writes = 0; writes < writesMax && !areVoters(run, kit.nodes); writes++) {
+    kit.set("key", `${writes}`, { on, timeoutMs: 30_000 });
+    kit.run(300);
+  }
+  demand(LEARNERS_PROMOTED, () => areVoters(run, kit.nodes), 0);
+}
+
+/** The first of two chunks takes longer than the timeout of a transfer. */
+const slowChunk = onSlowHardware({ bytesPerMs: MEGABIT / 4 }, 3, ({ demand, kit, run }) => {
+  const { setup } = run.scenario;
+  const bytes = 300_000;
+  const leader = kit.leader();
+  const laggards = kit.others(leader).slice(1);
+  applyConditions(kit.cluster, null);
+  for (const laggard of laggards) kit.kill(laggard);
+  kit.set("noise", createHash("shake256", { outputLength: bytes }).digest("base64")).wait();
+  kit.run(1000);
+  compact(kit, leader);
+  applyConditions(kit.cluster, setup.conditions ?? null);
+  for (const laggard of laggards) kit.boot(laggard);
+  const isInstalled = () => laggards.every((node) => inspect(node)?.context.snapshot);
+  demand(PROGRESS, isInstalled, exchangeMs(setup, 1.5 * bytes) + SPARE_MS);
+});
+
 export const slowHardwareMutants: readonly Mutant[] = [
+  {
+    id: "renewals-stay-short",
+    bug: "An automatic renewal ends after the default timeout, however long the TTL is.",
+    source: "ours",
+    caughtBy: [PROGRESS],
+    patches: (countCall) => [
+      replace<Leases["renewTogether"]>(
+        Leases.prototype,
+        "renewTogether",
+        (renew) =>
+          function (this: Leases, lease, options) {
+            countCall();
+            return renew.call(this, lease, { ...options, batchTimeoutMs: TIMEOUT_MS_DEFAULT });
+          },
+      ),
+    ],
+    script: longLease,
+  },
+  {
+    id: "learner-must-outrun-voters",
+    bug: "A learner is promoted only if it stores uncommitted entries within an election timeout.",
+    source: "ours",
+    caughtBy: [LEARNERS_PROMOTED],
+    actions: {
+      promoteLearners: rule((context) => {
+        const update = promoteLearners(context);
+        const { leadership } = updated(context, update);
+        if (leadership === null) return update;
+        const catchUp = advanceCatchUp({ ...context, commitIndex: context.log.lastIndex });
+        return {
+          ...update,
+          context: { ...update.context, leadership: { ...leadership, catchUp } },
+        };
+      }),
+    },
+    script: onSlowHardware({ syncMs: 1200 }, 3, (stage) => promoteUnderWrites(stage, 50)),
+  },
+  {
+    id: "stall-limit-stays-short",
+    bug: "If a sync exceeds the stall limit, every new leader steps down before its first commit.",
+    source: "ours",
+    caughtBy: [PROGRESS],
+    patches: (countCall) => [
+      replace(ProgressMonitor.prototype, "stallFactor", () => () => {
+        countCall();
+        return 1;
+      }),
+    ],
+    script: onSlowHardware({ syncMs: 8000 }, 3, failOver),
+  },
+  {
+    id: "crossing-chunk-overdue",
+    bug: "A leader aborts a snapshot transfer while a chunk is still crossing a slow link.",
+    source: "ours",
+    caughtBy: [PROGRESS],
+    actions: {
+      // Inbound bytes count as contact, but do not reach the replicator.
+      countBytesAsContact: ruleOn(["bytes.arrived"], (context, event) =>
+        countBytesAsContact(context, { ...event, direction: "inbound" }),
+      ),
+    },
+    script: slowChunk,
+  },
   {
     id: "attempts-stay-short",
     bug: "Every attempt of a call ends before a slow commit, however long the call may take.",
