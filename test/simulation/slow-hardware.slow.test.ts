@@ -149,3 +149,17 @@ test.each([
 ])("with syncs of %i ms, a lock with a TTL of %i ms is kept and passed on", (syncMs, ttlMs) => {
   expect(competeForLock(syncMs, ttlMs, ttlMs)).toEqual(["acquired", "done", "acquired", "done"]);
 });
+
+test.each([1, 2, 3])("on fast hardware, frozen node %i delays a renewal by 2 s at most", (id) => {
+  play({}, {}, ({ demand, kit, run }) => {
+    const ttlMs = 30_000;
+    let lease: { remainingMs(): number } | undefined;
+    run.programs.start("holder", async (host) => {
+      lease = await host.createClient({ timeoutMs: ttlMs }).lease({ ttlMs });
+    });
+    kit.until(() => lease !== undefined);
+    kit.run(ttlMs / 3 - 600);
+    kit.pause(kit.node(id));
+    demand(PROGRESS, () => lease.remainingMs() > 0.8 * ttlMs, 600 + 2000 + 100);
+  });
+});

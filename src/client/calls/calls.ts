@@ -281,7 +281,7 @@ export class Calls {
    * call that has waited, the calls before it have already found one that responds.
    */
   private attemptTimeoutMs(
-    { isBackground, isLong }: Call<unknown>,
+    { isLong }: Call<unknown>,
     remainingMs: number,
     hasWaited: boolean,
     factor = 1,
@@ -292,8 +292,7 @@ export class Calls {
         ? remainingMs
         : Math.max(Math.min(remainingMs, TRY_MS_MIN), remainingMs / 2);
     const { tryTimeoutMs, tryTimeoutMsMax } = this.limits;
-    const limitMs = isBackground ? tryTimeoutMsMax : tryTimeoutMs * factor;
-    return Math.max(1, Math.min(shareMs, limitMs, tryTimeoutMsMax));
+    return Math.max(1, Math.min(shareMs, tryTimeoutMs * factor, tryTimeoutMsMax));
   }
 
   /**

@@ -57,7 +57,7 @@ export class RetryState {
   constructor(
     private readonly call: Pick<
       Call<unknown>,
-      "confirmsDenial" | "hasFallback" | "idempotencyKey" | "retryPolicy"
+      "confirmsDenial" | "hasFallback" | "idempotencyKey" | "isBackground" | "retryPolicy"
     >,
     private readonly endpointCount: number,
   ) {}
@@ -76,8 +76,10 @@ export class RetryState {
   /**
    * On slow hardware, equally short attempts would all fail, so each `timeout` doubles the limit.
    * Only a node that has reported one itself gets the extra time, because any other may be frozen.
+   * A background call has no time for that many attempts; see `Call.isBackground`.
    */
   timeoutFactorOf(endpoint: string): number {
+    if (this.call.isBackground && this.timeouts > 0) return Number.POSITIVE_INFINITY;
     return this.byEndpoint?.get(endpoint)?.code === "timeout" ? 2 ** this.timeouts : 1;
   }
 

@@ -66,8 +66,8 @@ export interface Call<Data> {
   /** Marks a slow operation, for which one attempt may use the whole timeout. */
   readonly isLong?: boolean;
   /**
-   * Only the deadline matters, so an attempt gets its whole share of the remaining time. Shorter
-   * attempts would use that time up on a slow cluster.
+   * Once a node has reported `timeout`, each attempt gets its whole share of the remaining time.
+   * Shorter attempts would use that time up on a slow cluster.
    */
   readonly isBackground?: boolean;
   /**
