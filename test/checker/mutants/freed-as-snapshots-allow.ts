@@ -36,8 +36,8 @@ export const freedAsSnapshotsAllow: Mutant = {
         transact(stage, [put(text)]);
         compactHistory(stage);
       }
-      // States are compared after every eighth entry.
-      for (let count = 0; count < 16; count++) stage.kit.set("key", `${count}`).wait();
+      // The nodes compare their states every second.
+      stage.kit.run(2000);
       cut?.release();
     },
   },
