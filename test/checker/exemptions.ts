@@ -51,6 +51,7 @@ export const STOP_CODES = {
   noSpaceToStart: ["disk_full"],
   noSpaceForMarker: ["write_failed", "disk_full"],
   corruptMemory: ["memory_corrupted", "state_diverged"],
+  wrongPin: ["wrong_cluster"],
   tail: [],
   log: ["log_corrupted"],
   snapshot: ["snapshot_corrupted"],

@@ -12,7 +12,7 @@ test("a node that is pinned to another cluster neither uses its data nor joins",
   const { c, stage, three } = founded("1");
   const own = c.running?.identity.clusterId ?? expect.unreachable();
   c.foundingRules = pinnedTo(clusterId("f".repeat(32)));
-  stage.expectDamage(c);
+  stage.expectWrongPin(c);
   stage.kill(c);
   stage.boot(c);
   stage.run(100);

@@ -75,6 +75,12 @@ export class NamedStage extends Simulation {
     this.#run.exemptions.allowStop(node, "readOnlyDisk", () => node.disk.readOnly);
   }
 
+  /** Lets the node refuse to start for as long as it keeps its current `--cluster-id`. */
+  expectWrongPin(node: SimulatedNode): void {
+    const { foundingRules } = node;
+    this.#run.exemptions.allowStop(node, "wrongPin", () => node.foundingRules === foundingRules);
+  }
+
   rollBack(node: SimulatedNode, earlier: SimulatedDisk): void {
     this.expectDamage(node);
     this.#run.rollBack(node, earlier);
