@@ -103,6 +103,12 @@ test("two candidates with syncs of 5 s need only one term", () => {
   playScript(twoCandidates, "3", {});
 });
 
+test.each(["1", "10"])("the backoff outlasts leaders that never commit (seed %s)", (seed) => {
+  const hardware = { syncMs: 1200, roundTripMs: 600 };
+  const script = onSlowHardware(hardware, 5, (stage) => failOver(stage, 35_000));
+  playScript(script, seed, {});
+});
+
 test("a renewal may take as long as its caller allows", () => {
   play({ syncMs: 5000 }, {}, ({ kit }) => {
     const results: unknown[] = [];

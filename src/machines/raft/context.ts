@@ -30,6 +30,7 @@ export function initialContext({ input }: { input: RaftInput }): RaftContext {
     electionDelayMs: input.timing.electionTimeoutMs,
     timeoutDivisor: 1,
     electionPenaltyMs: 0,
+    lastTermAtStart: input.log.lastTerm,
     currentTerm: input.hardState.term,
     votedFor: input.hardState.votedFor,
     configurations: input.configurations,

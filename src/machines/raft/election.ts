@@ -14,6 +14,7 @@ import {
   voterDisk,
   votersOf,
 } from "./context";
+import { termAt } from "./log-shape";
 import { initialTermState, nextTerm } from "./terms";
 import type { On, RaftContext, RaftUpdate } from "./types";
 
@@ -38,15 +39,22 @@ export function drawElectionTimeout(context: RaftContext): RaftUpdate {
 
 /** The election timeout grows to at most 64 times its length. */
 export const BACKOFF_DOUBLINGS_MAX = 6;
+/** Leaders also fail to commit for reasons that no timeout fixes, such as full disks. */
+const UNCOMMITTED_DOUBLINGS_MAX = 3;
 
 /**
- * Deviation: each further term without a leader doubles the timeout, until an election fits into
- * it. A leader's first entry resets it, and pre-vote keeps a partition from raising it. It only
- * delays a campaign. Tested in `test/simulation/slow-hardware.slow.test.ts`.
+ * Deviation: each further term without a commit doubles the timeout, until an election fits into
+ * it. A leader's first entry does not reset it, because a voter whose timeout is too short deposes
+ * that leader at once. Pre-vote keeps a partition from raising it. It only delays a campaign.
+ * Tested in `test/simulation/slow-hardware.slow.test.ts`.
  */
-export function backOff({ currentTerm, electionDelayMs, leaderId, log }: RaftContext): RaftUpdate {
-  const doublings = Math.min(currentTerm - log.lastTerm - 1, BACKOFF_DOUBLINGS_MAX);
-  if (leaderId !== null || doublings <= 0) return NO_UPDATE;
+export function backOff(context: RaftContext): RaftUpdate {
+  const { commitIndex, currentTerm, electionDelayMs, lastTermAtStart, leaderId, log } = context;
+  if (leaderId !== null || currentTerm <= log.lastTerm) return NO_UPDATE;
+  const committedTerm = Math.max(termAt(log, commitIndex) ?? 0, lastTermAtStart);
+  const baseTerm = Math.max(committedTerm, log.lastTerm - UNCOMMITTED_DOUBLINGS_MAX);
+  const doublings = Math.min(currentTerm - baseTerm - 1, BACKOFF_DOUBLINGS_MAX);
+  if (doublings <= 0) return NO_UPDATE;
   return { context: { electionDelayMs: electionDelayMs * 2 ** doublings } };
 }
 

@@ -39,6 +39,8 @@ export interface RaftContext {
   readonly timeoutDivisor: number;
   /** Lengthens the next election timeout, so that another node replaces a stalled leader. */
   readonly electionPenaltyMs: number;
+  /** The log's last term at startup. The stored commit index can lag by any number of terms. */
+  readonly lastTermAtStart: Term;
 
   readonly currentTerm: Term;
   readonly votedFor: NodeId | null;
