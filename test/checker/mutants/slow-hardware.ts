@@ -1,11 +1,14 @@
 /** Clusters with default flags on slow hardware, and bugs that mistake slow for dead. */
 import { createHash } from "node:crypto";
 import { ProgressMonitor } from "../../../src/actors/health/progress-monitor";
+import { defaultLimits } from "../../../src/actors/limits";
+import { NodeActor } from "../../../src/actors/node.actor";
 import { RetryState } from "../../../src/client/calls/retry-state";
 import { Leases } from "../../../src/client/coordination/leases";
+import { Lease } from "../../../src/client/coordination/renewed-lease";
 import { TIMEOUT_MS_DEFAULT } from "../../../src/client/model/limits";
 import { updated } from "../../../src/machines/raft/context";
-import { hasVoteQuorum } from "../../../src/machines/raft/election";
+import { backOff, hasVoteQuorum } from "../../../src/machines/raft/election";
 import { receiveEntries } from "../../../src/machines/raft/follower";
 import { countBytesAsContact, hasCommittedInTerm } from "../../../src/machines/raft/leader";
 import { hasHeardQuorum } from "../../../src/machines/raft/leadership";
@@ -17,6 +20,7 @@ import {
   MATCH_INDEX,
   PROGRESS,
   STABLE_TERMS,
+  TRANSFER_COMPLETES,
 } from "../check-names";
 import {
   applyConditions,
@@ -134,6 +138,28 @@ const longLease = onSlowHardware({ syncMs: 5000 }, 3, ({ demand, kit, run }) => 
   demand(PROGRESS, () => lost?.aborted === false, 0);
 });
 
+/** Two programs must each get a lock, although a request for it takes longer than 10 s. */
+const slowLock = onSlowHardware({ syncMs: 5000 }, 3, ({ demand, run }) => {
+  const ttlMs = 60_000;
+  let holders = 0;
+  for (const name of ["first", "second"]) {
+    run.programs.start(name, async (host) => {
+      await host.createClient({ timeoutMs: ttlMs }).lock("slow", () => holders++, { ttlMs });
+    });
+  }
+  demand(PROGRESS, () => holders === 2, 2 * ttlMs);
+});
+
+/** A leader is stopped during a write that outlasts its first attempt to transfer leadership. */
+const slowHandOver = onSlowHardware({ syncMs: 700 }, 3, ({ demand, kit }) => {
+  const leader = kit.leader();
+  kit.set("key", "slow", { on: leader });
+  kit.run(10);
+  void leader.running?.actor.handOver();
+  const hasSteppedDown = () => inspect(leader)?.host.role !== "Leader";
+  demand(TRANSFER_COMPLETES, hasSteppedDown, defaultLimits.handOverTimeoutMs);
+});
+
 /** Adds a learner, which must become a voter although the log never stops growing. */
 export function promoteUnderWrites({ demand, kit, run }: Stage, writesMax: number): void {
   const on = kit.leader();
@@ -163,6 +189,56 @@ const slowChunk = onSlowHardware({ bytesPerMs: MEGABIT / 4 }, 3, ({ demand, kit,
 });
 
 export const slowHardwareMutants: readonly Mutant[] = [
+  {
+    id: "first-entry-resets-backoff",
+    bug: "A leader's first entry resets the backoff, so voters depose each leader before a commit.",
+    source: "ours: five nodes with slow syncs and long round trips never committed",
+    caughtBy: [PROGRESS],
+    actions: {
+      backOff: rule((context) => backOff({ ...context, lastTermAtStart: context.log.lastTerm })),
+    },
+    script: {
+      ...onSlowHardware({ syncMs: 1200, roundTripMs: 600 }, 5, (stage) => failOver(stage, 35_000)),
+      seedsMax: 10,
+    },
+  },
+  {
+    id: "lock-requests-stay-short",
+    bug: "A request for a lock ends after 10 s, however slowly the cluster commits.",
+    source: "ours",
+    caughtBy: [PROGRESS],
+    patches: (countCall) => [
+      replace<() => Promise<void>>(
+        Lease.prototype,
+        "keepAlive",
+        (keepAlive) =>
+          function (this: Lease) {
+            countCall();
+            Object.defineProperty(this, "latencyMs", { get: () => 0, set() {} });
+            return keepAlive.call(this);
+          },
+      ),
+    ],
+    script: slowLock,
+  },
+  {
+    id: "hand-over-tried-once",
+    bug: "A stopping leader does not repeat a transfer that has timed out.",
+    source: "ours",
+    caughtBy: [TRANSFER_COMPLETES],
+    patches: (countCall) => [
+      replace(
+        NodeActor.prototype,
+        "handOver",
+        () =>
+          function (this: NodeActor) {
+            countCall();
+            this.raft.step({ type: "transfer.requested", to: null });
+          },
+      ),
+    ],
+    script: slowHandOver,
+  },
   {
     id: "renewals-stay-short",
     bug: "An automatic renewal ends after the default timeout, however long the TTL is.",
