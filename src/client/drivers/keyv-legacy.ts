@@ -33,6 +33,17 @@ export class LegacyKeys {
     this.owned.add(this.prefix);
   }
 
+  /** Records that a store with `useKeyPrefix: false` puts `doubled` before its keys. */
+  excludeDoubled(doubled: string): void {
+    this.owned.add(this.prefix + doubled);
+  }
+
+  /** Like `find`, for a key that starts with its namespace twice, which 0.4.0 stored unchanged. */
+  findDoubled(key: string, doubled: string): string | null {
+    const isTaken = this.owned.has(this.prefix + doubled) || key.startsWith(doubled + doubled);
+    return isTaken ? null : this.prefix + key;
+  }
+
   /** Returns the legacy key of an entry, or null if it is known to belong to another store. */
   find(key: string): string | null {
     const { owned, prefix } = this;

@@ -146,17 +146,22 @@ export class KeyvBalsa {
 
   /**
    * @internal With `useKeyPrefix: false`, a key lacks its namespace. The store then adds it twice,
-   * so that `iterator` can tell which keys Keyv expects without it.
+   * so that `iterator` can tell which keys Keyv expects without it. It does the same for a key that
+   * already starts that way, so that no two keys collide.
    */
   private toStoredKeys(key: string): StoredKeys {
-    const isIn = (namespace: string) => key.startsWith(`${namespace}:`);
-    if (!this.namespace || isIn(this.namespace) || [...this.earlierNamespaces].some(isIn)) {
-      if (this.namespace) this.legacyKeys.excludeNamespaceOf(key);
-      else this.legacyKeys.excludeAll();
-      return [this.prefix + key];
+    const { legacyKeys, namespace, prefix } = this;
+    if (!namespace) {
+      legacyKeys.excludeAll();
+      return [prefix + key];
     }
-    const stored = this.prefix + this.ownKeyStart().repeat(2) + key;
-    const legacy = this.legacyKeys.find(key);
+    const owner = [namespace, ...this.earlierNamespaces].find((name) => key.startsWith(`${name}:`));
+    const doubled = (owner ? `${owner}:` : this.ownKeyStart()).repeat(2);
+    if (owner) legacyKeys.excludeNamespaceOf(key);
+    else legacyKeys.excludeDoubled(doubled);
+    if (owner && !key.startsWith(doubled)) return [prefix + key];
+    const stored = prefix + doubled + key;
+    const legacy = owner ? legacyKeys.findDoubled(key, doubled) : legacyKeys.find(key);
     return legacy === null ? [stored] : [stored, legacy];
   }
 

@@ -11,7 +11,7 @@ export interface BalsaDriverOptions extends DriverOptions {
   readonly driver?: string | undefined;
   /** The default TTL of an item in seconds, as with unstorage's other drivers. */
   readonly ttl?: number | undefined;
-  /** Called when a watch fails, for example because access was revoked. Default: logs it. */
+  /** Called when a listener throws, or when a watch fails and stops. Default: logs the error. */
   readonly onWatchError?: ((error: unknown) => void) | undefined;
 }
 
@@ -52,7 +52,7 @@ export function balsaDriver(options: BalsaDriverOptions = {}): Driver<BalsaDrive
       const value = await read(key);
       return value instanceof Uint8Array ? new web.TextDecoder().decode(value) : value;
     },
-    getItemRaw: read,
+    getItemRaw: async (key) => toRaw(await read(key)),
     setItem: write,
     setItemRaw: write,
     removeItem: async (key) => void (await client.delete(prefix + key)),
@@ -77,7 +77,10 @@ export function balsaDriver(options: BalsaDriverOptions = {}): Driver<BalsaDrive
       const watch = new AbortController();
       const from = await nextRevision(client, prefix);
       watches.add(watch);
-      forwardChanges(client, { from, prefix, signal: watch.signal }, callback).catch(onWatchError);
+      const notify: WatchCallback = async (event, key) => callback(event, key);
+      forwardChanges(client, { from, prefix, signal: watch.signal }, (event, key) =>
+        notify(event, key).catch(onWatchError),
+      ).catch(onWatchError);
       return () => {
         watches.delete(watch);
         watch.abort();
@@ -91,6 +94,12 @@ export function balsaDriver(options: BalsaDriverOptions = {}): Driver<BalsaDrive
 }
 
 export default balsaDriver;
+
+/** Bytes become a `Buffer` where the host has one, as with unstorage's file system driver. */
+function toRaw(value: unknown): unknown {
+  const host: { readonly Buffer?: { from(bytes: Uint8Array): Uint8Array } } = Object(globalThis);
+  return value instanceof Uint8Array ? (host.Buffer?.from(value) ?? value) : value;
+}
 
 /** The separator keeps the base `app` apart from `app2`. */
 function toKeyStart(base: string = ""): string {

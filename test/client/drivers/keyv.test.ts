@@ -143,3 +143,12 @@ test("Keyv 5 emits failed reads, and getMany rejects only on request", async () 
   expect(codes).toEqual(["unreachable", "unreachable", "unreachable"]);
   await expect(strict.get(["a"])).rejects.toMatchObject({ code: "unreachable" });
 });
+
+test("reads and deletes a key of 0.4.0 that starts with its namespace twice", async () => {
+  await using balsa = await startBalsa();
+  const { client } = balsa;
+  await client.set("keyv/user:user:2", '{"value":"old"}');
+  const cache = new Keyv(new KeyvBalsa({ client }), { namespace: "user" });
+  expect(await cache.get("user:user:2")).toBe("old");
+  expect([await cache.delete("user:user:2"), await client.count("keyv/")]).toEqual([true, 0]);
+});

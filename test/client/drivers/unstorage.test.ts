@@ -16,7 +16,7 @@ test("stores JSON, text and bytes, and lists and clears only its own keys", asyn
   ]);
   await storage.setItemRaw("db:file", Buffer.from([0, 255]));
   expect(await storage.getItem("db:users:1")).toEqual({ name: "Zoë" });
-  expect(await storage.getItemRaw("db:file")).toEqual(new Uint8Array([0, 255]));
+  expect(await storage.getItemRaw("db:file")).toStrictEqual(Buffer.from([0, 255]));
   expect(await storage.hasItem("db:users:2")).toBe(true);
   expect(await storage.getKeys("db:users")).toEqual(["db:users:1", "db:users:2"]);
   await storage.removeItem("db:users2");
@@ -67,4 +67,19 @@ test("accepts a mount entry of Nitro, and keeps bases apart", async () => {
   await app.clear();
   expect(await Array.fromAsync(client.list(), ({ key }) => key)).toEqual(["unstorage/app2:b"]);
   expect(() => open(7 as never)).toThrow("base must be a string");
+});
+
+test("a watch continues after its listener has thrown", async () => {
+  await using balsa = await startBalsa();
+  const errors: unknown[] = [];
+  const driver = balsaDriver({ client: balsa.client, onWatchError: (error) => errors.push(error) });
+  const storage = createStorage({ driver });
+  await storage.watch((_, key) => {
+    throw new Error(key);
+  });
+  await storage.setItem("a", 1);
+  await storage.setItem("b", 1);
+  await balsa.advance(1_000);
+  await storage.dispose();
+  expect(errors).toEqual([new Error("a"), new Error("b")]);
 });
