@@ -122,11 +122,13 @@ class JsonCopy {
   }
 
   private copyProperties(value: object): JsonValue {
-    const symbols = Object.getOwnPropertySymbols(value);
+    // Undefined properties are dropped, because programs treat them as absent.
+    const symbols = Object.getOwnPropertySymbols(value).filter(
+      (symbol) => Reflect.get(value, symbol) !== undefined,
+    );
     if (symbols.some((symbol) => Object.prototype.propertyIsEnumerable.call(value, symbol))) {
       throw this.error("has a member named by a symbol, which JSON leaves out");
     }
-    // Undefined properties are dropped, because programs treat them as absent.
     const members = Object.entries(value).filter(([, part]) => part !== undefined);
     return Object.fromEntries(members.map(([name, part]) => [name, this.copyProperty(name, part)]));
   }
@@ -153,7 +155,7 @@ class JsonCopy {
 }
 
 /** Whether the object comes from `{}` or `JSON.parse` in any realm, or has no prototype. */
-function isPlain(value: object): boolean {
+export function isPlain(value: object): boolean {
   const prototype: unknown = Object.getPrototypeOf(value);
   return prototype === null || Object.getPrototypeOf(prototype) === null;
 }

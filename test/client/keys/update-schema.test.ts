@@ -43,8 +43,8 @@ describe("with a schema that hides, converts and adds fields, update", () => {
     ],
     [
       "changes an item that has moved",
-      (value) => ({ ...value, items: [{ ...value.items[1], id: 7 }] }),
-      { items: [{ ...second, id: 7 }] },
+      (value) => ({ ...value, items: [{ ...value.items[1], paid: true }] }),
+      { items: [{ ...second, paid: true }] },
     ],
     [
       "replaces an item",

@@ -1,0 +1,159 @@
+/**
+ * Finds the source of each part of a schema's output, which is the stored part that it comes from.
+ * Fields are found by name. A schema can sort or filter an array, so items are found by the fields
+ * that it leaves as they are, or by position once a probe has shown that it keeps positions.
+ */
+
+import { web } from "../../../base/web-globals";
+import type { StandardSchema } from "../../arguments/schema";
+import {
+  areEqual,
+  type Contents,
+  describe,
+  flatten,
+  groupBy,
+  leavesOf,
+  partAt,
+  partsOf,
+} from "./contents";
+
+type Pair = readonly [stored: Contents, output: Contents];
+
+export class Sources {
+  private readonly sources = new Map<Contents, Contents>();
+  private readonly traced = new Set<Contents>();
+  private readonly arraysToProbe: Pair[] = [];
+
+  static async trace(schema: StandardSchema<unknown>, [stored, output]: Pair): Promise<Sources> {
+    const sources = new Sources();
+    if (stored.value !== undefined) sources.add(stored, output);
+    // Each round covers one level of nested arrays.
+    while (sources.arraysToProbe.length > 0) {
+      const arrays = sources.arraysToProbe.splice(0);
+      const inOrder = new Set(await probeOrder(schema, stored.value, arrays));
+      for (const pair of arrays) {
+        sources.addParts(pair[1], inOrder.has(pair) ? partsOf(pair[0]) : matchItems(pair));
+      }
+    }
+    return sources;
+  }
+
+  /** Returns undefined for a default, a computed field, and a part of an untraced value. */
+  of(output: Contents): Contents | undefined {
+    return this.sources.get(output);
+  }
+
+  /** Whether the sources of its parts are known. */
+  isTraced(output: Contents): boolean {
+    return this.traced.has(output);
+  }
+
+  /** Whether it has hidden fields or items, apart from those that belong to its parts. */
+  ownsHidden(output: Contents): boolean {
+    const stored = this.of(output);
+    if (stored === undefined || stored.kind === "other") return false;
+    if (!this.isTraced(output)) return hasMore(stored, output);
+    return partsOf(output).filter((part) => this.of(part)).length < stored.parts.size;
+  }
+
+  hiddenNames(object: Contents): string[] {
+    return [...(this.of(object)?.parts.keys() ?? [])].filter((name) => !object.parts.has(name));
+  }
+
+  containsHidden(output: Contents): boolean {
+    return this.ownsHidden(output) || partsOf(output).some((part) => this.containsHidden(part));
+  }
+
+  private add(stored: Contents | undefined, output: Contents): void {
+    if (stored === undefined) return;
+    this.sources.set(output, stored);
+    if (stored.kind !== output.kind || stored.kind === "other") return;
+    const byName = Array.from(output.parts.keys(), (name) => stored.parts.get(name));
+    const isByName = stored.kind === "object" || stored.text === output.text;
+    const parts = isByName ? byName : matchItems([stored, output]);
+    const isInOrder = parts?.every((part, at) => part === byName[at]);
+    if (isInOrder || stored.parts.size !== output.parts.size) this.addParts(output, parts);
+    else this.arraysToProbe.push([stored, output]);
+  }
+
+  private addParts(output: Contents, stored: readonly (Contents | undefined)[] | null): void {
+    if (stored === null) return;
+    this.traced.add(output);
+    for (const [at, part] of partsOf(output).entries()) this.add(stored[at], part);
+  }
+}
+
+/** Whether `stored` has items that `output` lacks, or fields that `replacement` lacks too. */
+export function hasMore(stored: Contents, output: Contents, replacement = output): boolean {
+  const namesIn = (whole: Contents) =>
+    flatten(whole).flatMap(({ kind, parts }) => (kind === "array" ? [] : [...parts.keys()]));
+  const visible = new Set([output, replacement].flatMap(namesIn));
+  const count = new Set(partsOf(stored).map(({ text }) => text)).size;
+  const isFiltered = stored.kind === output.kind && count > output.parts.size;
+  return isFiltered || namesIn(stored).some((name) => !visible.has(name));
+}
+
+/**
+ * Returns the source of each item, or null if the unconverted fields do not tell them apart. Equal
+ * items are paired in order, which `Merge` relies on only if the schema has kept the order.
+ */
+function matchItems([stored, output]: Pair): (Contents | undefined)[] | null {
+  const columnsOf = (array: Contents) =>
+    groupBy(partsOf(array).flatMap(leavesOf), ({ path }) =>
+      JSON.stringify(path.slice(array.path.length + 1)),
+    );
+  const storedColumns = columnsOf(stored);
+  const keptPaths = [...columnsOf(output)].flatMap(([name, leaves]): string[][] => {
+    const unused = groupBy(storedColumns.get(name) ?? [], ({ text }) => text);
+    const isKept = leaves.every(({ text }) => unused.get(text)?.pop());
+    return isKept && leaves.length === output.parts.size ? [JSON.parse(name)] : [];
+  });
+  const keyOf = (item: Contents) => keptPaths.map((path) => partAt(item, path)?.text).join();
+  const candidates = groupBy(partsOf(stored).reverse(), keyOf);
+  for (const [key, items] of groupBy(partsOf(output), keyOf)) {
+    const group = candidates.get(key) ?? [];
+    if (group.length !== items.length || !(areEqual(group) || areEqual(items))) return null;
+  }
+  return partsOf(output).map((item) => candidates.get(keyOf(item))?.pop());
+}
+
+/** Returns the arrays whose positions the schema keeps: rotating the input rotates the output. */
+async function probeOrder(
+  schema: StandardSchema<unknown>,
+  value: unknown,
+  arrays: readonly Pair[],
+): Promise<Pair[]> {
+  const read = async (rotated: readonly Pair[]) => {
+    const copy = web.structuredClone(value);
+    for (const [{ path }] of rotated) {
+      const items: unknown[] = path.reduce((part, name) => part[name], Object(copy));
+      items.unshift(items.pop());
+    }
+    return schema["~standard"].validate(copy);
+  };
+  // A schema that throws has shown nothing about the order.
+  const probe = await read(arrays).catch(() => ({ issues: [] }));
+  if (probe.issues) {
+    // The schema prescribes the order of the arrays that it rejects, such as tuples.
+    const rejected = new Set<string>();
+    for (const { path = [] } of probe.issues) {
+      const names = path.map((step) => String(typeof step === "object" ? step.key : step));
+      for (let end = 0; end <= names.length; end++) rejected.add(names.slice(0, end).join());
+    }
+    const groups = groupBy(arrays, ([{ path }]) => rejected.has(path.join()));
+    return groups.get(true)?.concat(await probeOrder(schema, value, groups.get(false) ?? [])) ?? [];
+  }
+  const control = await read([]);
+  if (control.issues) return [];
+  const [rotated, repeated] = [describe(probe.value), describe(control.value)];
+  // A leaf that differs between two reads, such as a random default, is not compared.
+  const matches = (part: Contents, other: Contents | undefined): boolean =>
+    part.parts.size > 0
+      ? [...part.parts].every(([name, inner]) => matches(inner, other?.parts.get(name)))
+      : part.text === other?.text || part.text !== partAt(repeated, part.path)?.text;
+  return arrays.filter(([, output]) =>
+    partsOf(output).every((item, at, { length }) =>
+      matches(item, partAt(rotated, [...output.path, `${(at + 1) % length}`])),
+    ),
+  );
+}
