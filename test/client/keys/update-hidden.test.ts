@@ -40,6 +40,12 @@ test.each([
   ["a replaced item", { a: [ann] }, () => ({ a: [{ name: "cy" }] }), "a.0"],
   ["a replaced field", { a: ann }, () => ({ a: { name: "cy" } }), "a"],
   ["a replaced parent", { a: { n: 1, ann } }, () => ({ a: { n: 2, ann: hide(ann) } }), "a"],
+  [
+    "a changed clone elsewhere",
+    { a: [ann] },
+    ({ a }) => ({ b: structuredClone(a).map(finish) }),
+    "b.0",
+  ],
   ["two copies", [ann], ([old]) => [finish(old), finish(old)], "0"],
   ["merged items", [ann, bob], ([a, b]) => [finish({ ...a, ...b })], "0"],
   ["a copy in another array", { a: [one] }, ({ a }) => ({ b: a.map(finish) }), "b.0"],
@@ -60,6 +66,12 @@ test("items that the schema converts and sorts change only if nothing is lost", 
       sorted((id) => id * 100),
     ),
   ).rejects.toThrow("unclear");
+});
+
+test("a copy in another field is not converted twice", async () => {
+  const cents = (value) => revive(value, (name, part) => (name === "price" ? part * 100 : part));
+  const moved = update({ a: [{ price: 1 }] }, ({ a }) => ({ b: a.map(finish) }), cents);
+  await expect(moved).rejects.toThrow("b.0.price: it is unclear");
 });
 
 test("equal items that the schema reorders can only be changed alike", async () => {

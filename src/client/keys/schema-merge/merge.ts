@@ -51,47 +51,56 @@ export class Merge {
   /** Reports hidden data that would be lost although its owner may still be there. */
   findLoss(): SchemaIssue | undefined {
     if (this.untraced) return { message: UNTRACED, path: this.untraced.path };
-    if ([...this.added].every(({ kind }) => kind === "other")) return undefined;
+    if (!this.hasNewObjects) return undefined;
     const isLost = (old: Contents): boolean =>
       !this.kept.has(old) && (this.sources.ownsHidden(old) || partsOf(old).some(isLost));
     const isLostOwner = (old: Contents) =>
       isLost(old) && (this.sources.ownsHidden(old) || !this.origins.isCollection(old));
     const owners = (old: Contents): Contents[] =>
       isLostOwner(old) ? [old] : partsOf(old).filter(isLost).flatMap(owners);
-    const [replacing] = this.replacements.flatMap(([olds, news]) => {
+    const complete = new Set<Contents>();
+    const replacing = this.replacements.flatMap(([olds, news]) => {
       const lost = olds.filter(isLost).flatMap(owners);
       // An object that sets every hidden field itself has nothing to inherit.
       const names = [...new Set(lost.flatMap((old) => this.sources.hiddenNames(old)))];
       const isFlat = lost.every((old) => old.kind === "object" && !partsOf(old).some(isLost));
       const isComplete = ({ parts }: Contents) => isFlat && names.every((name) => parts.has(name));
-      return this.possibleSuccessors(lost, news).filter(
-        (part) => part.kind !== "other" && !isComplete(part),
-      );
+      const successors = this.possibleSuccessors(lost, news).filter(({ kind }) => kind !== "other");
+      for (const part of successors.filter(isComplete)) complete.add(part);
+      return successors;
     });
-    const unclear = replacing ?? this.findCopy(flatten(this.before).filter(isLostOwner));
+    const copies = this.findCopies(flatten(this.before).filter(isLostOwner));
+    const unclear = replacing.concat(copies).find((part) => !complete.has(part));
     return unclear && { message: UNCLEAR, path: unclear.path };
   }
 
   /** Reports a change that the output for the new value does not show as it was meant. */
   findMisreading(output: unknown): SchemaIssue | undefined {
-    if (this.unstored.length === 0 && this.replacements.length === 0) return undefined;
+    if (this.unstored.length === 0 && this.replacements.length === 0 && !this.hasNewObjects)
+      return undefined;
     const after = describe(output);
     const computed = this.unstored.find(({ path, text }) => partAt(after, path)?.text === text);
     if (computed) return { message: COMPUTED, path: computed.path };
     // Output that is stored as new input must not be converted a second time.
-    const carried = this.replacements.flatMap(([olds, news]) => {
-      const gone = olds.filter((old) => !this.kept.has(old) && this.sources.of(old));
-      const isConverted = (leaf: Contents) => this.sources.of(leaf)?.text !== leaf.text;
-      const converted = new Set(gone.flatMap(leavesOf).filter(isConverted).map(textOf));
-      const leaves = this.possibleSuccessors(gone, news).flatMap(leavesOf);
-      return leaves.filter((leaf) => this.added.has(leaf) && converted.has(leaf.text));
-    });
+    const isGone = (old: Contents) => !this.kept.has(old) && this.sources.of(old) !== undefined;
+    const gone = flatten(this.before).filter(isGone);
+    const isConverted = (leaf: Contents) => this.sources.of(leaf)?.text !== leaf.text;
+    const converted = new Set(gone.flatMap(leavesOf).filter(isConverted).map(textOf));
+    const carried = this.replacements
+      .flatMap(([olds, news]) => this.possibleSuccessors(olds.filter(isGone), news))
+      .concat(this.findCopies(gone))
+      .flatMap(leavesOf)
+      .filter((leaf) => this.added.has(leaf) && converted.has(leaf.text));
     if (carried.length === 0) return undefined;
     const [meant, read] = [this.returned, after].map((all) => groupBy(leavesOf(all), textOf));
     const unclear = carried.find(
       ({ text }) => (read?.get(text)?.length ?? 0) < (meant?.get(text)?.length ?? 0),
     );
     return unclear && { message: UNCLEAR, path: unclear.path };
+  }
+
+  private get hasNewObjects(): boolean {
+    return [...this.added].some(({ kind }) => kind !== "other");
   }
 
   /** Returns the source of `old`, with the differences between `old` and `part`. */
@@ -199,16 +208,24 @@ export class Merge {
     return news.flatMap(search);
   }
 
-  /** Returns a new object, anywhere in the value, that may be a copy of one of `olds`. */
-  private findCopy(olds: readonly Contents[]): Contents | undefined {
-    const lost = new Set(olds.flatMap((old) => (this.sources.isTraced(old) ? old : flatten(old))));
-    const byKey = new Map(Array.from(lost, (old) => [idOf(old) ?? old.text, old]));
-    return [...this.added].find((part) => {
+  /** Returns the new objects, anywhere in the value, that may be copies of `olds`. */
+  private findCopies(olds: readonly Contents[]): Contents[] {
+    const { origins, sources } = this;
+    const lost = new Set(olds.flatMap((old) => (sources.isTraced(old) ? old : flatten(old))));
+    // A deep clone has no marks, so any object with the same fields may be a changed copy.
+    const isClone = flatten(this.returned).every(
+      (part) => !origins.sameAs(part) && origins.copiedFrom(part).length === 0,
+    );
+    const keyOf = (part: Contents) =>
+      idOf(part) ?? (isClone ? [...part.parts.keys()][0] : part.text);
+    const objects = [...lost].filter(({ kind }) => kind === "object");
+    const byKey = new Map(objects.map((old) => [keyOf(old), old]));
+    return [...this.added].filter((part) => {
       const isCopyOf = (old: Contents) => lost.has(old) && (!idOf(old) || idOf(old) === idOf(part));
-      if (this.origins.copiedFrom(part).some(isCopyOf)) return true;
+      if (origins.copiedFrom(part).some(isCopyOf)) return true;
       // An ID is unique only among objects of one type, so the fields must match too.
-      const old = byKey.get(idOf(part) ?? part.text);
-      return old?.kind === "object" && [...old.parts.keys()].every((name) => part.parts.has(name));
+      const old = part.kind === "object" && byKey.get(keyOf(part));
+      return old && [...old.parts.keys()].every((name) => part.parts.has(name));
     });
   }
 }
