@@ -297,7 +297,7 @@ export class Namespace<Stored = StoredValue, Input = Stored> {
       const operation = setOperation(fullKey, next, { ...kept, ...ttl });
       try {
         await keyCalls.send(operation, aboutKey(fullKey, isSetAnswer), turn.commitBounds());
-        turn.onCommitted();
+        turn.order.recordCommit(turn);
         return output as Value;
       } catch (error) {
         if (isClientError(error, "precondition_failed") && error.facts.outcome === "not_applied") {

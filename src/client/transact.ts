@@ -149,7 +149,7 @@ export class Transaction<Stored = StoredValue, Input = Stored> {
 export const transactOnQueue =
   (client: QueueClient, fullName: string): QueueTransact =>
   ({ signal, timeoutMs }, work) =>
-    transact(client, new Scope(), (tx) => work(tx.queue(fullName)), { signal, timeoutMs });
+    transact(client, new Scope(), (tx) => work(tx.queue(fullName)), { signal, timeoutMs }, true);
 
 /** Runs `work` until it commits without a conflict, and returns its result. */
 export function transact<Stored, Input, Result>(
@@ -157,6 +157,7 @@ export function transact<Stored, Input, Result>(
   scope: Scope,
   work: (tx: Transaction<Stored, Input>) => Result | Promise<Result>,
   options: ConflictOptions,
+  isInternal = false,
 ): Promise<Result> {
   if (typeof work !== "function") {
     throw invalidRequestError("transact takes a function; for conditions as data, use txn");
@@ -170,12 +171,13 @@ export function transact<Stored, Input, Result>(
     /** Whether an earlier call of this client has changed what the run has read. */
     const isOvertaken = async () => {
       await turn.finishRun();
-      return turn.isStale && !isLast;
+      return turn.missed === "plain write" || (turn.missed === "function" && !isLast);
     };
     let result: Result;
     let txn: Txn | null;
     try {
-      result = await turn.run(() => work(new Transaction(calls, state, scope, queueClient)));
+      const tx = new Transaction<Stored, Input>(calls, state, scope, queueClient);
+      result = await turn.run(() => work(tx), isInternal);
       txn = await turn.order.waitForSchemas(turn, state.finish());
     } catch (error) {
       state.close();
@@ -192,7 +194,7 @@ export function transact<Stored, Input, Result>(
       if (required === null || !isRefused(error)) throw error;
       return commit(required, false);
     });
-    if (succeeded) turn.onCommitted();
+    if (succeeded) turn.order.recordCommit(turn);
     return succeeded ? result : CONFLICT;
   });
 }

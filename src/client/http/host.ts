@@ -37,6 +37,19 @@ export const hasNodeModules = (): boolean =>
   globals.process?.getBuiltinModule !== undefined &&
   succeeds(() => globals.process?.getBuiltinModule?.("events"));
 
+interface AsyncStorage<Store> {
+  run<Result>(store: Store, work: () => Result): Result;
+  getStore(): Store | undefined;
+  disable(): void;
+}
+
+/** Returns an `AsyncLocalStorage`, or null if the runtime has none. Bundlers see no import. */
+export function createAsyncStorage<Store>(): AsyncStorage<Store> | null {
+  const hooks = hasNodeModules() ? globals.process?.getBuiltinModule?.("async_hooks") : undefined;
+  const { AsyncLocalStorage }: { AsyncLocalStorage?: new () => AsyncStorage<Store> } = hooks ?? {};
+  return AsyncLocalStorage === undefined ? null : new AsyncLocalStorage();
+}
+
 const setImmediate = isEdge ? undefined : globals.setImmediate;
 
 /** Runs a callback at the end of this turn of the event loop, if the runtime can do that. */

@@ -42,7 +42,7 @@ export const CONFLICT_ATTEMPTS_DEFAULT = 100;
 /** The maximum backoff after a conflict. It doubles with each further conflict of the call. */
 export const CONFLICT_BACKOFF_MS_MIN = 10;
 export const CONFLICT_BACKOFF_MS_MAX = 1_000;
-/** How long a running function of `update` or `transact` may keep other calls waiting. */
+/** How long a function of `update` or `transact` keeps its place after its first read. */
 export const FUNCTION_TURN_MS_MAX = 512;
 
 export { BATCH_OPERATIONS_MAX } from "../../model/limits";

@@ -38,24 +38,27 @@ export async function retryConflicts<Result>(
   const attemptsMax = options.maxAttempts ?? CONFLICT_ATTEMPTS_DEFAULT;
   const turn = new FunctionTurn(order, options, accesses);
   try {
-    for (let attempts = 1; !signal?.aborted; attempts++) {
+    while (!signal?.aborted) {
+      const attempts = turn.conflicts + 1;
       // A transaction starts at once, so that it names its keys before the next call is made.
       const waited = turn.accesses.length > 0 ? turn.waitForEarlier() : null;
       if (waited !== null) await waited;
       const result = await attempt(turn, attempts >= attemptsMax);
       if (result !== CONFLICT) return result;
+      // This is no contention, and each earlier write can cause it only once.
+      if (turn.missed === "plain write") continue;
       turn.conflicts = attempts;
       const capMs = Math.min(
         CONFLICT_BACKOFF_MS_MAX,
         CONFLICT_BACKOFF_MS_MIN * 2 ** (attempts - 1),
       );
-      const delayMs = turn.isStale ? 0 : capMs * runtime.random();
+      const delayMs = turn.missed === null ? capMs * runtime.random() : 0;
       // Another run needs time for its reads and for its commit.
       const latestMs = turn.deadline.endsAtMs - 2 * reservedMsOf(turn.deadline);
       if (attempts >= attemptsMax || runtime.nowMs() + delayMs >= latestMs) {
         throw turn.conflictError();
       }
-      if (!turn.isStale) await pause(runtime, delayMs, signal);
+      if (turn.missed === null) await pause(runtime, delayMs, signal);
     }
     throw abortedBeforeWrite();
   } finally {

@@ -5,30 +5,42 @@
  * A transaction adds each key to its turn when it first uses it. Transactions read concurrently, so
  * a key that they only read does not make them take turns. Before a commit, each waits for the
  * earlier calls that conflict with it. If one of them has changed what it read, it runs again.
+ *
+ * A function can await a call from outside that waits for it, so it keeps its place only for
+ * `FUNCTION_TURN_MS_MAX` after its first read.
  */
 import type { CallOptions } from "../http/call";
 import { unsentError } from "../http/error-mapping";
 import type { ClientError } from "../model/errors";
 import { FUNCTION_TURN_MS_MAX } from "../model/limits";
 import { remainingBounds, reservedMsOf, timedOutBeforeWrite, waitForCaller } from "./deadlines";
-import type { Access } from "./lines";
-import { type Commit, type Order, Turn } from "./order";
+import type { Access, Line } from "./lines";
+import { type Caller, runAs } from "./nesting";
+import { ANY_DEPTH, type Commit, type Order, Turn } from "./order";
 
-export class FunctionTurn extends Turn {
-  /** Whether an earlier call has changed a key since this run began to read. */
-  isStale = false;
+/** What a run has read, and the last commit of the client before its first read. */
+interface Reads {
+  readonly since: Commit;
+  readonly lines: Set<Line<Turn>>;
+}
+
+/** The kind of earlier call that has changed a key since a run began to read, if any. */
+type Missed = "plain write" | "function" | null;
+
+export class FunctionTurn extends Turn implements Caller {
+  missed: Missed = null;
   /** How many runs have ended in a conflict. */
   conflicts = 0;
   private readonly used: Access[];
-  /** What this run has read, and the last commit of the client before its first read. */
-  private reads: { readonly since: Commit; readonly accesses: (readonly Access[])[] } | null = null;
-  private hasReturned = false;
+  private reads: Reads | null = null;
+  private isDecided = false;
+  /** Whether a function of the application has been called and has not returned. */
   private isCalled = false;
+  private hasNestedCalls = false;
   private pendingReads = 0;
-  /** Set for good once the function has kept other calls waiting for too long. */
-  private isOverdue = false;
+  /** A lent place is taken back when the function returns. */
+  private place: "held" | "lent" | "lost" = "held";
   private cancelTimer: (() => void) | null = null;
-  /** A transaction may read any key later, so it waits for all earlier plain writes. */
   private readonly isTransaction: boolean;
 
   /** `accesses` is empty for a transaction. */
@@ -38,23 +50,32 @@ export class FunctionTurn extends Turn {
     this.used = used;
     this.isTransaction = accesses.length === 0;
     for (const access of accesses) this.use(access);
+    order.nest(this);
   }
 
   override blocks(later: Turn): boolean {
-    return !this.isOverdue && (later instanceof FunctionTurn || super.blocks(later));
+    if (this.place !== "held" || (later.isPlain && later.number <= this.yieldsUpTo)) return false;
+    return super.blocks(later);
+  }
+
+  override get isPlain(): boolean {
+    return false;
   }
 
   override get isUndecided(): boolean {
-    return this.isTransaction && !this.hasReturned;
+    return this.isTransaction && !this.isDecided;
   }
 
   override get isRunning(): boolean {
     return this.isCalled && this.pendingReads === 0;
   }
 
-  override addWaiter(waiter: () => void): void {
-    super.addWaiter(waiter);
-    this.updateTimer();
+  /** Nested calls pass it once it awaits something other than `tx`, which may be one of them. */
+  onNestedCall(): void {
+    this.hasNestedCalls = true;
+    this.order.afterMicrotasks(() => {
+      if (this.isRunning) this.limitDepth(this, this.depth);
+    });
   }
 
   use(access: Access): void {
@@ -80,22 +101,28 @@ export class FunctionTurn extends Turn {
     return unsentError("conflict", `${detail}; nothing was written`, true);
   }
 
-  /** Calls the function. It cannot be stopped, so it is abandoned at the deadline. */
-  async run<Result>(work: () => Result | Promise<Result>): Promise<Result> {
-    this.isCalled = true;
-    this.isStale = false;
-    this.hasReturned = false;
+  /**
+   * Calls the function. It cannot be stopped, so it is abandoned at the deadline. A function of the
+   * client itself awaits only its reads, so it always keeps its place.
+   */
+  async run<Result>(work: () => Result | Promise<Result>, isInternal = false): Promise<Result> {
+    const { runtime } = this.order.calls;
+    const call = () =>
+      waitForCaller(runtime, this.deadline, Promise.resolve(work()), "the function");
+    this.missed = null;
+    this.isDecided = false;
     this.reads = null;
-    this.order.runningCount++;
+    if (isInternal) return call();
+    this.isCalled = true;
+    this.startTimer();
     try {
-      const result = work();
-      this.updateTimer();
-      const { runtime } = this.order.calls;
-      return await waitForCaller(runtime, this.deadline, Promise.resolve(result), "the function");
+      return await runAs(this, call);
     } finally {
       this.isCalled = false;
-      this.order.runningCount--;
-      this.updateTimer();
+      this.hasNestedCalls = false;
+      this.cancelTimer?.();
+      this.limitDepth(this, ANY_DEPTH);
+      if (this.place === "lent") this.place = "held";
     }
   }
 
@@ -111,17 +138,20 @@ export class FunctionTurn extends Turn {
       return undefined;
     };
     for (const access of accesses) this.use(access);
-    this.pendingReads++;
-    this.updateTimer();
+    const isFirst = this.pendingReads++ === 0 && this.reads === null;
+    if (isFirst) this.cancelTimer?.();
     try {
       const waited = this.waitFor(findWrite);
       if (waited !== null) await waited;
-      this.reads ??= { since: this.order.lastCommit, accesses: [] };
-      this.reads.accesses.push(accesses);
+      if (!this.hasLeft) {
+        this.reads ??= { since: this.order.lastCommit, lines: new Set() };
+        for (const access of accesses) this.reads.lines.add(this.order.functions.of(access));
+      }
       return await send();
     } finally {
       this.pendingReads--;
-      this.updateTimer();
+      if (isFirst && this.isCalled) this.startTimer();
+      if (this.hasNestedCalls) this.onNestedCall();
     }
   }
 
@@ -130,27 +160,33 @@ export class FunctionTurn extends Turn {
     return this.waitFor(() => this.order.findBlocker(this));
   }
 
-  /** Ends the run of a transaction, whose keys are now known, and waits until it may commit. */
+  /** Ends the run of a transaction, and waits until it may commit or must run again. */
   async finishRun(): Promise<void> {
-    this.hasReturned = true;
-    this.order.wake(this);
-    const { reads } = this;
+    const { order, reads } = this;
+    const decide = (isDecided: boolean) => {
+      this.isDecided = isDecided;
+      order.wake(this);
+    };
     this.reads = null;
-    await this.waitForEarlier();
-    const accesses = reads?.accesses.flat() ?? [];
-    const wasRead = ({ key }: Access) =>
-      accesses.some((read) => (read.isPrefix ? key.startsWith(read.key) : key === read.key));
-    for (let commit = reads?.since.next; commit && !this.isStale; commit = commit.next) {
-      this.isStale = commit.number < this.number && commit.writes.some(wasRead);
-    }
+    // A run without writes may have declined because of a value that an earlier call is changing.
+    decide(this.isWrite);
+    await this.waitFor(() => {
+      const blocker = order.findBlocker(this);
+      if (blocker !== undefined) return blocker;
+      this.missed = reads && this.findMissed(reads);
+      decide(this.missed === null);
+      return undefined;
+    });
   }
 
-  /** Records a commit, so that later transactions that have missed it run again. */
-  onCommitted(): void {
-    const { number, order } = this;
-    const commit = { number, writes: this.used.filter(({ isWrite }) => isWrite), next: null };
-    order.lastCommit.next = commit;
-    order.lastCommit = commit;
+  private findMissed({ lines, since }: Reads): Missed {
+    const wasRead = (access: Access) =>
+      access.isWrite && this.order.functions.find(access, (line) => lines.has(line) || undefined);
+    for (let commit = since.next; commit !== null; commit = commit.next) {
+      if (commit.number > this.number || !commit.accesses.some(wasRead)) continue;
+      return commit.isPlain ? "plain write" : "function";
+    }
+    return null;
   }
 
   private bounds(keptMs: number): CallOptions {
@@ -162,16 +198,15 @@ export class FunctionTurn extends Turn {
   private waitFor(findBlocker: () => Turn | undefined): Promise<void> | null {
     const { deadline, order } = this;
     let blocker: Turn | undefined;
-    const findAny = () => {
-      blocker = this.isTransaction ? order.plainWrites.findBefore(this, () => true) : undefined;
-      blocker ??= findBlocker();
+    const findAndKeep = () => {
+      blocker = findBlocker();
       return blocker;
     };
-    const waited = order.wait(findAny, deadline);
+    const waited = order.wait(this, findAndKeep, deadline);
     if (waited === true) return null;
     return waited.then((isReleased) => {
       if (isReleased) return;
-      if (deadline.signal?.aborted || !(blocker instanceof FunctionTurn)) {
+      if (deadline.signal?.aborted || blocker?.isPlain) {
         throw order.errorAfterWait(deadline, false);
       }
       const detail = "this client's earlier calls on the same keys took all the time";
@@ -179,21 +214,20 @@ export class FunctionTurn extends Turn {
     });
   }
 
-  /** A function may be waiting for a call that waits for it, so its time in the way is limited. */
-  private updateTimer(): void {
-    if (!this.isRunning) {
-      this.cancelTimer?.();
-      this.cancelTimer = null;
-    } else if (this.waiters.length > 0) {
-      const { runtime } = this.order.calls;
-      this.cancelTimer ??= runtime.after(FUNCTION_TURN_MS_MAX, () => this.onOverdue(), true);
-    }
+  private startTimer(): void {
+    const { runtime } = this.order.calls;
+    this.cancelTimer?.();
+    if (this.place !== "held") return;
+    this.cancelTimer = runtime.after(FUNCTION_TURN_MS_MAX, () => this.losePlace(), true);
   }
 
-  private onOverdue(): void {
-    this.isOverdue = true;
-    this.order.wake(this);
-    // Otherwise, the same calls would stall each of the following functions in turn.
-    this.order.overtakeFunctions(this.accesses);
+  private losePlace(): void {
+    const { order } = this;
+    // Slow reads delay all transactions on a hot key at once, which must still commit in turn.
+    this.place = this.isRunning ? "lost" : "lent";
+    // Otherwise, each of the following functions could stall in the same way.
+    const written = this.used.filter(({ isWrite }) => isWrite);
+    const following = order.functionsOn(written).filter(({ number }) => number > this.number);
+    order.letPlainCallsPass([this, ...following], Number.POSITIVE_INFINITY);
   }
 }

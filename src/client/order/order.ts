@@ -8,6 +8,10 @@
  * call joins their chain: its line names the chain's last call as `after`, and the cluster refuses
  * it unless that one was executed. So the order holds however the lines are split, delayed or
  * retried. A refused call waits for its turn again.
+ *
+ * A function may await the calls that it makes. So once it has made one, all calls that are nested
+ * more deeply than it pass it, and pass the calls that wait for it. This breaks every cycle at its
+ * outermost function, while calls of the same depth keep their order.
  */
 import type { Calls } from "../calls/calls";
 import { afterRunning } from "../http/attempts";
@@ -18,6 +22,7 @@ import type { ClientError } from "../model/errors";
 import { BATCH_LENGTH_MAX, BATCH_OPERATIONS_MAX } from "../model/limits";
 import { reservedMsOf, waitForCaller } from "./deadlines";
 import { type Access, Line, Lines } from "./lines";
+import { currentCaller } from "./nesting";
 
 /** Calls that are sent in one batch, each after the one before. */
 interface Chain {
@@ -28,10 +33,11 @@ interface Chain {
   isOpen: boolean;
 }
 
-/** A commit of `update` or `transact`. The list is kept only by the runs that have to check it. */
+/** A finished write. The list is kept only by the runs of transactions that have to check it. */
 export interface Commit {
   readonly number: number;
-  readonly writes: readonly Access[];
+  readonly accesses: readonly Access[];
+  readonly isPlain: boolean;
   next: Commit | null;
 }
 
@@ -42,6 +48,8 @@ interface Ticket {
 
 /** The characters that a line needs for its idempotency key, `after` and its timeout. */
 const LINE_OVERHEAD = 160;
+
+export const ANY_DEPTH = 2 ** 20;
 
 const NO_TURNS: readonly Turn[] = [];
 
@@ -59,8 +67,14 @@ export class Turn {
   /** The call that this one names as `after`. */
   previous: Ticket | null = null;
   readonly ticket: Ticket = { idempotencyKey: null };
-  /** Calls up to this number do not wait for it, because a function may be waiting for them. */
+  /** The number of functions around the call. */
+  depth = 0;
+  /** Plain calls up to this number pass it, because a function may be waiting for them. */
   yieldsUpTo = 0;
+  /** Calls that are nested more deeply pass it. It is the least of `depthLimits`. */
+  blockedDepthMax = ANY_DEPTH;
+  /** The limits that its own function and each of its current waits impose. */
+  private depthLimits: Map<object, number> | null = null;
   /** Reads do not wait for it, because its schema may be waiting for them. */
   yieldsToReads = false;
   readonly lines: Line<Turn>[] = [];
@@ -80,7 +94,12 @@ export class Turn {
 
   /** Whether a later call with a conflicting access must wait. */
   blocks(later: Turn): boolean {
-    return later.number > this.yieldsUpTo && (!this.yieldsToReads || later.isWrite);
+    return later.depth <= this.blockedDepthMax && (!this.yieldsToReads || later.isWrite);
+  }
+
+  /** Whether it runs no function. */
+  get isPlain(): boolean {
+    return true;
   }
 
   /** Whether its reads may still turn into writes. */
@@ -93,8 +112,14 @@ export class Turn {
     return false;
   }
 
-  addWaiter(waiter: () => void): void {
-    this.waiters.push(waiter);
+  /** Sets one of `depthLimits`. The calls that wait for this one inherit the result. */
+  limitDepth(cause: object, depth: number): void {
+    if (depth === (this.depthLimits?.get(cause) ?? ANY_DEPTH)) return;
+    this.depthLimits ??= new Map();
+    if (depth === ANY_DEPTH) this.depthLimits.delete(cause);
+    else this.depthLimits.set(cause, depth);
+    this.blockedDepthMax = Math.min(ANY_DEPTH, ...new Set(this.depthLimits.values()));
+    this.order.wake(this);
   }
 
   join(line: Line<Turn>): void {
@@ -106,11 +131,7 @@ export class Order {
   readonly writes = new Lines<Turn>();
   /** The reads and writes of `update` and `transact`. */
   readonly functions = new Lines<Turn>();
-  /** All calls that write, except `update` and `transact`. */
-  readonly plainWrites = new Line<Turn>();
-  /** The number of functions of `update` and `transact` that are running. */
-  runningCount = 0;
-  lastCommit: Commit = { number: 0, writes: [], next: null };
+  lastCommit: Commit = { number: 0, accesses: [], isPlain: true, next: null };
   /** The reads of all calls but `update` and `transact`, except those in `newReads`. */
   private readonly reads = new Lines<Turn>();
   /** Only a write waits for reads, so calls that only read are indexed when a write needs it. */
@@ -127,10 +148,9 @@ export class Order {
   /** Takes a turn for a call that runs no function. It must `leave` in the end. */
   enter(accesses: readonly Access[], options: CallOptions): Turn {
     const turn = new Turn(this, this.nextNumber(), accesses, this.calls.deadlineOf(options));
-    const { isWrite } = turn;
-    turn.join(isWrite ? this.plainWrites : this.newReads);
-    if (isWrite) this.index(turn);
-    if (this.runningCount > 0) this.admitIfNested(turn);
+    if (turn.isWrite) this.index(turn);
+    else turn.join(this.newReads);
+    this.nest(turn);
     return turn;
   }
 
@@ -148,7 +168,7 @@ export class Order {
   }
 
   /** Returns the calls of `update` and `transact` that share a key with `accesses`. */
-  private functionsOn(accesses: readonly Access[]): readonly Turn[] {
+  functionsOn(accesses: readonly Access[]): readonly Turn[] {
     const lines: Turn[][] = [];
     for (const access of accesses)
       this.functions.find(access, ({ turns }) => void lines.push(turns));
@@ -156,23 +176,43 @@ export class Order {
   }
 
   /**
-   * A call that is made while a function on its keys is running may come from that function. Unless
-   * the function returns at once, the call and those before it overtake all functions on its keys.
+   * Records which function has made a call. If that is unknown, any running function on the keys of
+   * a plain call may have, so the call and those before it pass all functions on these keys.
    */
-  private admitIfNested({ accesses, number }: Turn): void {
-    const running = this.functionsOn(accesses).filter(({ isRunning }) => isRunning);
-    if (running.length === 0) return;
-    this.calls.runtime.after(0, () => {
-      if (running.some(({ isRunning }) => isRunning)) this.overtakeFunctions(accesses, number);
-    });
+  nest(turn: Turn): void {
+    const caller = currentCaller();
+    if (caller === null) return;
+    if (caller !== "unknown") {
+      turn.depth = caller.depth + 1;
+      caller.onNestedCall();
+    } else if (turn.isPlain) {
+      const running = this.functionsOn(turn.accesses).filter(({ isRunning }) => isRunning);
+      if (running.length === 0) return;
+      this.afterMicrotasks(() => {
+        if (!running.some(({ isRunning }) => isRunning)) return;
+        this.letPlainCallsPass(this.functionsOn(turn.accesses), turn.number);
+      });
+    }
   }
 
-  /** Lets the plain calls up to `number` overtake all functions on these keys. */
-  overtakeFunctions(accesses: readonly Access[], number = this.lastNumber): void {
-    for (const turn of this.functionsOn(accesses)) {
-      turn.yieldsUpTo = Math.max(turn.yieldsUpTo, number);
+  /** A function that has returned by then did not await its calls, so they need not pass it. */
+  afterMicrotasks(callback: () => void): void {
+    const { runtime } = this.calls;
+    if (runtime.defer === undefined) runtime.after(0, callback);
+    else runtime.defer(callback);
+  }
+
+  letPlainCallsPass(functions: readonly Turn[], numberMax: number): void {
+    for (const turn of functions) {
+      turn.yieldsUpTo = Math.max(turn.yieldsUpTo, numberMax);
       this.wake(turn);
     }
+  }
+
+  /** Records a write, so that later transactions that have missed it run again. */
+  recordCommit({ accesses, isPlain, number }: Turn): void {
+    this.lastCommit.next = { number, accesses, isPlain, next: null };
+    this.lastCommit = this.lastCommit.next;
   }
 
   /** Waits for the schemas of a call. They may read its keys, so reads overtake a slow one. */
@@ -188,6 +228,7 @@ export class Order {
   }
 
   leave(turn: Turn): void {
+    if (!this.functions.isEmpty && turn.isPlain && turn.isWrite) this.recordCommit(turn);
     turn.hasLeft = true;
     turn.chain = null;
     // A line can hold the turn for a while, which must not retain its value or other turns.
@@ -210,11 +251,15 @@ export class Order {
     turn.previous = null;
     // Every call that writes is in `writes`, so this one and all others only read.
     if (this.writes.isEmpty && this.functions.isEmpty) return true;
-    return this.wait(() => this.release(turn), deadline);
+    return this.wait(turn, () => this.release(turn), deadline);
   }
 
   /** Waits until `findBlocker` finds none. Returns true at once if there is none now. */
-  wait(findBlocker: () => Turn | undefined, deadline: Deadline): true | Promise<boolean> {
+  wait(
+    turn: Turn,
+    findBlocker: () => Turn | undefined,
+    deadline: Deadline,
+  ): true | Promise<boolean> {
     const first = findBlocker();
     if (first === undefined) return true;
     if (deadline.signal?.aborted) return Promise.resolve(false);
@@ -225,6 +270,7 @@ export class Order {
       let isOver = false;
       const finish = (isReleased: boolean) => {
         isOver = true;
+        turn.limitDepth(check, ANY_DEPTH);
         cancelTimer();
         stopListening();
         resolve(isReleased);
@@ -236,12 +282,17 @@ export class Order {
         });
       let cancelTimer = startTimer();
       const stopListening = onAbort(runtime, deadline.signal, () => finish(false));
-      first.addWaiter(function check() {
+      const waitFor = (blocker: Turn) => {
+        blocker.waiters.push(check);
+        turn.limitDepth(check, blocker.blockedDepthMax);
+      };
+      const check = () => {
         if (isOver) return;
         const blocker = findBlocker();
         if (blocker === undefined) finish(true);
-        else blocker.addWaiter(check);
-      });
+        else waitFor(blocker);
+      };
+      waitFor(first);
     });
   }
 

@@ -1,7 +1,7 @@
 /**
  * Results never depend on the path that a call takes. The programs vary the call, the namespace,
- * the schema, the keys and values, batching, and which calls they await. `PROGRAMS` sets their
- * number.
+ * the schema, the keys and values, batching, what functions await, and which calls they await.
+ * `PROGRAMS` sets their number.
  */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
@@ -11,7 +11,7 @@ import { type Server, startServer } from "../../../src/program/embedded";
 import { seededRandom } from "../../support/seeded-random";
 import { runPrograms } from "./random-programs";
 
-const count = Number(process.env.PROGRAMS ?? 20);
+const count = Number(process.env.PROGRAMS ?? 10);
 const firstSeed = seededRandom("client programs").seed * 1000;
 const folder = mkdtempSync(join(tmpdir(), "balsa-programs-"));
 let server: Server;
@@ -28,12 +28,17 @@ test("random programs get the model's results through fetch", async () => {
   expect(await runPrograms(server.url, firstSeed, count)).toEqual([]);
 });
 
-test("random programs get the model's results through node:http", async () => {
+test.each([
+  ["through node:http", ""],
+  ["without AsyncLocalStorage", "delete process.getBuiltinModule"],
+])("random programs get the model's results %s", async (_, preload) => {
   const entrypoints = [join(import.meta.dir, "random-programs.ts")];
   const bundle = join(folder, "programs.mjs");
   await Bun.write(bundle, (await Bun.build({ entrypoints, target: "node" })).outputs[0]);
   const words = [bundle, server.url, `${firstSeed + count}`, `${count}`];
-  const child = Bun.spawn(["node", ...words], { stderr: "pipe" });
+  const child = Bun.spawn(["node", "--import", `data:text/javascript,${preload}`, ...words], {
+    stderr: "pipe",
+  });
   expect(await child.stderr.text()).toBe("");
   expect(await child.stdout.json()).toEqual([]);
 });

@@ -3,10 +3,14 @@
  * also runs on Node, as a bundle: `node BUNDLE URL FIRST_SEED COUNT`.
  */
 import { createClient } from "../../../src/client";
+import { FUNCTION_TURN_MS_MAX } from "../../../src/client/model/limits";
 import { randomFrom } from "../../support/seeded-random";
+import { runFunctionProgram, sleep } from "./function-programs";
 import { countVisit, INVALID, readThroughSchema, StoreModel } from "./store-model";
 
 const CALLS_PER_PROGRAM = 40;
+const SHORT_LIMIT_MS = 20;
+const KNOWS_NESTING = process.getBuiltinModule !== undefined;
 const HOUR_MS = 3_600_000;
 const PREFIXES = ["", "a", "a/", "é"];
 const KEYS = [
@@ -42,7 +46,7 @@ function validate(value) {
 }
 /** Takes longer for some values than for others, so that a later call could overtake. */
 async function validateSlowly(value) {
-  if (typeof value !== "number") await new Promise((resolve) => setTimeout(resolve, 1));
+  if (typeof value !== "number") await sleep(1);
   return validate(value);
 }
 const SCHEMAS = [undefined, undefined, validate, validateSlowly].map(
@@ -58,6 +62,43 @@ const moving = (from, to) => async (tx) => {
   return item.value;
 };
 
+/** What a function awaits. Each returns the item of the function's key, or nothing. */
+const BODIES = [
+  () => sleep(2),
+  (store, key) => store.get(key),
+  (store, key) =>
+    sleep(1)
+      .then(() => store.getMany([key]))
+      .then(([item]) => item),
+  (store, key) => store.transact((tx) => tx.get(key)),
+  (store, key) => store.transact(async (tx) => (await tx.get(key)) && store.get(key)),
+];
+
+/** Calls whose function uses only `key`, and at once. Their results show what `body` has seen. */
+const WITH_FUNCTION = {
+  slowUpdate(store, key, body) {
+    const change = async (value) => ({
+      ...countVisit(value),
+      seen: (await body?.(store, key))?.version ?? 0,
+    });
+    return store.update(key, change, {});
+  },
+  readOnly: (store, key, body) =>
+    store.transact(async (tx) => [await tx.get(key), await body?.(store, key)]),
+  writeIfEven: (store, key, body) =>
+    store.transact(async (tx) => {
+      const version = (await tx.get(key))?.version ?? 0;
+      const seen = await body?.(store, key);
+      if (version % 2 === 0) tx.set(key, version);
+      return [version, seen];
+    }),
+  deleteIfPresent: (store, key, body) =>
+    store.transact(async (tx) => {
+      if (await tx.get(key)) tx.delete(key);
+      return body?.(store, key);
+    }),
+};
+
 /** Returns a method's name and its arguments. */
 function drawCall({ below, pick }, keys) {
   const [key, value] = [pick(keys), pick(VALUES)];
@@ -69,6 +110,7 @@ function drawCall({ below, pick }, keys) {
     ...Array(3).fill(["get", key]),
     ...Array(2).fill(["update", key, countVisit, ttl]),
     ...Array(2).fill(["increment", key, { by: below(9) - 3, ttlMs: ttl.ttlMs }]),
+    ...Object.keys(WITH_FUNCTION).map((name) => [name, key, pick([null, null, ...BODIES])]),
     ["delete", key],
     ["touch", key, { ttlMs: 9 * HOUR_MS }],
     ["getMany", [key, pick(keys), pick(keys)]],
@@ -85,7 +127,7 @@ function drawCall({ below, pick }, keys) {
 /** Returns what a program may rely on, as text. Revisions depend on the order of unrelated keys. */
 async function outcomeOf(target, [method, ...given]) {
   try {
-    let result = target[method](...given);
+    let result = WITH_FUNCTION[method]?.(target, ...given) ?? target[method](...given);
     if (result?.[Symbol.asyncIterator]) result = collect(result);
     return JSON.stringify(essentials(await result));
   } catch (error) {
@@ -111,20 +153,37 @@ function essentials(result) {
   return { key, version, hours, deleted, succeeded, value: shown };
 }
 
-/** Returns the differences of one program. Its keys are under a prefix of its own. */
-async function runProgram(url, seed) {
+/**
+ * Returns a function that creates clients for the keys under a new prefix. `limitMs` replaces the
+ * time for which a function keeps its place, so that no result depends on the machine's speed.
+ */
+function connector(create, url) {
+  const root = `${crypto.randomUUID()}/`;
+  return (limitMs, batching = true) => {
+    const after = (delayMs, callback, limitsCaller) => {
+      const isLimit = limitsCaller && delayMs === FUNCTION_TURN_MS_MAX;
+      const timer = setTimeout(callback, isLimit ? limitMs() : delayMs);
+      return () => clearTimeout(timer);
+    };
+    const surroundings = { after, defer: (callback) => setImmediate(callback) };
+    return create({ endpoints: [url], batching, surroundings, timeoutMs: 60_000 }).namespace(root);
+  };
+}
+
+/** Returns the steps of one program whose results differ from the model's. */
+async function runProgram(connect, seed, limitMs) {
   const random = randomFrom(seed);
   const { below, pick } = random;
   const batching = below(4) > 0;
   const awaitedShare = pick([0, 0.1, 0.5, 1]);
   const keys = Array.from({ length: 1 + below(4) }, () => pick(KEYS));
   const spaces = [{ prefix: "" }, ...PREFIXES.map((prefix) => ({ prefix, schema: pick(SCHEMAS) }))];
-  const root = `${typeof Bun}/${seed}/`;
-  const client = createClient({ endpoints: [url], batching, timeoutMs: 60_000 });
+  let isAlone = false;
+  const client = connect(() => (isAlone ? SHORT_LIMIT_MS : limitMs), batching);
   const model = new StoreModel();
   const checks = [];
   const start = ({ prefix, schema }, call) => {
-    const open = (store) => store.namespace(root, {}).namespace(prefix, { schema });
+    const open = (store) => store.namespace(prefix, { schema });
     const actual = outcomeOf(open(client), call);
     const step = `seed ${seed}, call ${checks.length}, ${call[0]} in "${prefix}"`;
     // The model runs in series, without delaying the program.
@@ -138,12 +197,19 @@ async function runProgram(url, seed) {
   for (let at = 0; at < CALLS_PER_PROGRAM; at++) {
     const call = drawCall(random, keys);
     const space = pick(used);
+    const [method, , body] = call;
+    const hasSlowSchema = space.schema?.["~standard"].validate === validateSlowly;
+    const awaits =
+      method in WITH_FUNCTION
+        ? body !== null || hasSlowSchema
+        : method === "update" && hasSlowSchema;
+    // "Order of functions" in the manual has both exceptions: a function that awaits where nesting
+    // is unknown, and a transaction whose keys depend on what it reads.
+    if (awaits && !KNOWS_NESTING) await Promise.all(checks.map(({ actual }) => actual));
+    isAlone = awaits && !KNOWS_NESTING;
     const result = start(space, call);
-    // A transaction's keys are not known when it is called, so later calls can overtake it.
-    if (call[0] === "transact" || random.random() < awaitedShare) await result;
-    // So can calls that are made while an update awaits: see "Order of functions" in the manual.
-    if (call[0] === "update" && space.schema?.["~standard"].validate === validateSlowly)
-      await result;
+    if (random.random() < awaitedShare || isAlone || method === "transact") await result;
+    isAlone = false;
   }
   await start(spaces[0], ["list", { prefix: "" }]);
   const differences = [];
@@ -152,15 +218,36 @@ async function runProgram(url, seed) {
     if (texts[0] !== texts[1])
       differences.push(`${step}: ${texts.map(shorten).join(" instead of ")}`);
   }
-  return differences.slice(0, 1);
+  return differences;
 }
 
 const shorten = (text) => `${text}`.replace(/(.{1,2}?)\1{20,}/gu, "$1…").slice(0, 500);
 
+function runFunctions(connect, seed) {
+  return runFunctionProgram(() => connect(() => SHORT_LIMIT_MS), seed, SHORT_LIMIT_MS);
+}
+
+/** Names the programs that complete with a client of any release, in whatever order. */
+export async function completedPrograms(create, url, firstSeed, count) {
+  const names = [];
+  const isStuck = (difference) => /: throws (conflict|no_answer|timeout)/.test(difference);
+  for (let seed = firstSeed; seed < firstSeed + count; seed++) {
+    const differences = await runProgram(connector(create, url), seed, SHORT_LIMIT_MS);
+    if (!differences.some(isStuck)) names.push(`calls of seed ${seed}`);
+    const failures = await runFunctions(connector(create, url), seed);
+    if (failures.length === 0) names.push(`functions of seed ${seed}`);
+  }
+  return names;
+}
+
 export async function runPrograms(url, firstSeed, count) {
   const differences = [];
   for (let seed = firstSeed; seed < firstSeed + count; seed++) {
-    differences.push(...(await runProgram(url, seed)));
+    // No function loses its place here, so a nested call that relied on that would time out.
+    differences.push(
+      ...(await runProgram(connector(createClient, url), seed, HOUR_MS)).slice(0, 1),
+    );
+    differences.push(...(await runFunctions(connector(createClient, url), seed)));
   }
   return differences;
 }

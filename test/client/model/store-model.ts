@@ -77,9 +77,9 @@ export class StoreModel {
     return sum;
   }
 
-  update(key, change, { keepTtl, ttlMs }) {
+  async update(key, change, { keepTtl, ttlMs }) {
     this.get(key);
-    const value = change(this.items.get(this.prefix + key)?.value);
+    const value = await change(this.items.get(this.prefix + key)?.value);
     this.set(key, value, { keepTtl: keepTtl || ttlMs === undefined, ttlMs });
     return this.#read(value);
   }
@@ -101,7 +101,7 @@ export class StoreModel {
     return { succeeded };
   }
 
-  /** The programs' functions write last, and only values that they have read. */
+  /** The programs' functions write only valid values, and their nested calls only read. */
   async transact(work) {
     const items = new Map(this.items);
     const result = await work(new StoreModel(items, this.prefix, this.hasSchema));

@@ -346,7 +346,7 @@ describe("update and transact", () => {
     expect(network.now).toBeLessThan(FUNCTION_TURN_MS_MAX);
   });
 
-  test("a function that waits for a later update loses its turn", async () => {
+  test("a nested update passes its function, which runs again", async () => {
     const { all, client, network } = setUp();
     let inner: Promise<number> | undefined;
     const outer = client.update<number>("n", async (count = 0) => {
@@ -355,16 +355,127 @@ describe("update and transact", () => {
       return count + 1;
     });
     expect(await all([outer])).toEqual([11]);
-    expect(Math.floor(network.now / FUNCTION_TURN_MS_MAX)).toBe(1);
+    expect(network.now).toBeLessThan(FUNCTION_TURN_MS_MAX);
   });
 
-  test("functions whose calls wait for a listing that waits for them stall only once", async () => {
+  test("nested transactions on a shared key wait for no time limit", async () => {
+    const { all, client, network, read } = setUp();
+    const order = (at: number) =>
+      client.transact(async (tx) => {
+        await tx.get("config");
+        await client.transact((inner) => inner.get("config").then(() => add(inner)));
+        tx.set(`own/${at}`, 1);
+      });
+    await all(upTo(30).map(order));
+    expect([await client.count("own/"), await read("n")]).toEqual([30, 30]);
+    expect(network.now).toBeLessThan(FUNCTION_TURN_MS_MAX);
+  });
+
+  test("a nested call waits for a function that makes no calls", async () => {
+    const { all, client, read, sleep } = setUp();
+    const first = client.update("a", () => sleep(100).then(() => 7));
+    expect(await all([first, client.update("b", () => read("a"))])).toEqual([7, 7]);
+  });
+
+  test("the write of a function that returns at once follows its commit", async () => {
+    const { all, client, read } = setUp();
+    const change = () => {
+      void client.increment("n");
+      return 10;
+    };
+    await all([client.update("n", change)]);
+    expect(await all([read("n")])).toEqual([11]);
+  });
+
+  test("calls from outside, or from a function that has returned, pass nothing", async () => {
+    const { all, client, read, sleep } = setUp();
+    const readLater = () => sleep(50).then(() => read("n"));
+    const [leftBehind] = await client.transact(() => [readLater()]);
+    const change = (count = 0) => Promise.all([read("n"), sleep(100)]).then(() => count + 1);
+    const updates = upTo(10).map(() => client.update("n", change));
+    const results = await all([...updates, client.set("n", -1), readLater(), leftBehind]);
+    expect(results).toMatchObject([...upTo(10), {}, -1, -1]);
+  });
+
+  test("transactions lose their places together, however often they read", async () => {
+    const { all, client, network, read, sleep } = setUp();
+    const scan = async (tx) => {
+      for (const at of upTo(10)) await tx.get(`k${at}`).then(() => sleep(200));
+    };
+    const scans = upTo(5).map(() => client.transact(scan));
+    const [readAtMs] = await all([read("k1").then(() => network.now), ...scans]);
+    expect(readAtMs).toBe(FUNCTION_TURN_MS_MAX);
+  });
+
+  test("functions that await a later call from outside stall only once", async () => {
+    const { all, client, network, read } = setUp();
+    const change = (count = 0) => later.then(() => count + 1);
+    const updates = upTo(10).map(() => client.update("n", change));
+    const later = read("n");
+    await all(updates);
+    expect(await read("n")).toBe(10);
+    expect(network.now).toBeLessThan(2 * FUNCTION_TURN_MS_MAX);
+  });
+
+  test("a transaction waits only for writes of its keys, and never misses one", async () => {
+    const { all, client, network, sleep } = setUp();
+    await client.set("b/1", 1);
+    const validate = (value: unknown) => sleep(100).then(() => ({ value }));
+    const slow = client.namespace("", { schema: { "~standard": { validate } } });
+    const written = slow.txn({ then: [{ set: "a", value: 1 }, { delete_prefix: "b/" }] });
+    const readLate = (key: string) =>
+      client.transact((tx) => tx.get(`first/${key}`).then(() => tx.get(key)), { maxAttempts: 1 });
+    const unrelated = client.transact(add).then(() => network.now);
+    const results = await all([written, unrelated, readLate("a"), readLate("b/1")]);
+    expect(results).toMatchObject([{}, 0, { value: 1 }, null]);
+  });
+
+  describe("on a slow cluster", () => {
+    function slowClient(network: FakeNetwork) {
+      const fetch = (url, init) =>
+        network.passes(600).then(() => network.surroundings.fetch(url, init));
+      const surroundings = { ...network.surroundings, fetch };
+      return createClient({ endpoints: [A], surroundings, timeoutMs: 60_000 });
+    }
+
+    test("a first read and a queue's calls cost no place", async () => {
+      const { all, network } = setUp();
+      const client = slowClient(network);
+      const queue = client.queue("q");
+      const jobs = [queue.add(1, { id: "j" }), queue.cancel("j"), queue.add(2, { id: "j" })];
+      const results = await all([...jobs, client.transact(add), client.increment("n")]);
+      expect(results).toMatchObject([{ added: true }, true, { added: true }, undefined, 2]);
+    });
+
+    test("a nested write follows a transaction that awaits only its reads", async () => {
+      const { all, network } = setUp();
+      const client = slowClient(network);
+      const work = async (tx) => {
+        const added = add(tx);
+        const nested = client.increment("n");
+        await added;
+        return { nested };
+      };
+      expect(await all([client.transact(work).then(({ nested }) => nested)])).toEqual([2]);
+    });
+
+    test("transactions with several reads complete on a hot key", async () => {
+      const { all, network, read } = setUp();
+      const client = slowClient(network);
+      await all(
+        upTo(10).map((at) => client.transact((tx) => tx.get(`own/${at}`).then(() => add(tx)))),
+      );
+      expect(await read("n")).toBe(10);
+    });
+  });
+
+  test("functions whose calls wait for a listing that waits for them do not stall", async () => {
     const { all, client, network } = setUp();
     const change = async (count = 0) => client.set("log", count).then(() => count + 1);
     const updates = upTo(30).map(() => client.update<number>("n", change));
     const counts = (await all([...updates, client.count()])).slice(0, -1);
-    expect(counts.toSorted((one, other) => one - other)).toEqual(upTo(30));
-    expect(network.now).toBeLessThan(2 * FUNCTION_TURN_MS_MAX);
+    expect(counts).toEqual(upTo(30));
+    expect(network.now).toBeLessThan(FUNCTION_TURN_MS_MAX);
   });
 
   test("a transaction does not wait for a read of other keys", async () => {

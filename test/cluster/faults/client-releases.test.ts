@@ -1,0 +1,38 @@
+/** A random program that completes with the client of a release completes with the current one. */
+import { expect, test } from "bun:test";
+import { rmSync } from "node:fs";
+import { join } from "node:path";
+import { createClient } from "../../../src/client";
+import { startServer } from "../../../src/program/embedded";
+import { completedPrograms } from "../../client/model/random-programs";
+import { seededRandom } from "../../support/seeded-random";
+import { TEST_MS_MAX } from "../../support/timeouts";
+import { checkOutVersion, hasVersion } from "../harness/earlier-version";
+
+const count = Number(process.env.PROGRAMS ?? 10);
+const firstSeed = seededRandom("programs of releases").seed * 1000;
+
+/** The releases that have `transact`. */
+for (const release of ["1af1e7d", "4238fe7"]) {
+  test.skipIf(!hasVersion(release))(
+    `the programs that complete with the client of ${release} still complete`,
+    async () => {
+      const folder = checkOutVersion(release);
+      const server = await startServer({
+        data: join(folder, "data"),
+        flags: ["--log-level", "error"],
+      });
+      try {
+        const released = await import(join(folder, "src/client/index.ts"));
+        const before = await completedPrograms(released.createClient, server.url, firstSeed, count);
+        const now = await completedPrograms(createClient, server.url, firstSeed, count);
+        expect(before.length).toBeGreaterThan(count);
+        expect(before.filter((program) => !now.includes(program))).toEqual([]);
+      } finally {
+        await server.close();
+        rmSync(folder, { recursive: true });
+      }
+    },
+    TEST_MS_MAX,
+  );
+}
