@@ -15,7 +15,7 @@ export const EXEMPTIONS = {
   /** The durable image of a disk is not recovered while it contains a corrupted file. */
   damagedImage: "Lost disks",
   /** A damaged log may be discarded up to the newest snapshot, so the older one is no fallback. */
-  damagedLog: "Lost disks",
+  damagedLog: "Damage to both the log and the newest snapshot",
   /** A node that may be unable to start is left out of the liveness phase, or wiped if named. */
   lostNode: "Lost disks",
   /** Whole disks are lost only on a minority, and only if the other nodes can detect it. */

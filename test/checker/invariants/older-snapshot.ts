@@ -1,4 +1,5 @@
 import { isSameSnapshot } from "../../../src/model/types";
+import type { SimulatedNode } from "../../../src/simulation/node/node";
 import { OLDER_SNAPSHOT_COVERED } from "../check-names";
 import type { Invariant } from "./invariant";
 import { isSegment } from "./stored-log";
@@ -10,17 +11,24 @@ import { isSegment } from "./stored-log";
  */
 export const olderSnapshot: Invariant = {
   name: OLDER_SNAPSHOT_COVERED,
-  watch: ({ exemptions, rottenOf }, violate) => ({
-    onChanged(node, after, before) {
-      const { baseIndex } = after.log;
-      if (before === null || baseIndex === before.log.baseIndex || node.process.isOver) return;
-      const { receiving } = before;
-      const { snapshot } = after;
-      if (receiving && snapshot && isSameSnapshot(receiving.snapshot, snapshot)) return;
-      const [, older] = node.running?.snapshots.published ?? [];
-      if (baseIndex <= (older?.lastIndex ?? 0)) return;
-      if (exemptions.applies("damagedLog", [...rottenOf(node)].some(isSegment))) return;
-      violate(`node ${node.id} truncates to ${baseIndex}, past snapshot ${older?.lastIndex}`);
-    },
-  }),
+  watch: ({ exemptions, rottenOf }, violate) => {
+    /** Each damaged segment explains one truncation. */
+    const excused = new Map<SimulatedNode, number>();
+    return {
+      onChanged(node, after, before) {
+        const { baseIndex } = after.log;
+        if (before === null || baseIndex === before.log.baseIndex || node.process.isOver) return;
+        const { receiving } = before;
+        const { snapshot } = after;
+        if (receiving && snapshot && isSameSnapshot(receiving.snapshot, snapshot)) return;
+        const [, older] = node.running?.snapshots.published ?? [];
+        if (baseIndex <= (older?.lastIndex ?? 0)) return;
+        const count = (excused.get(node) ?? 0) + 1;
+        excused.set(node, count);
+        const damaged = [...rottenOf(node)].filter(isSegment);
+        if (exemptions.applies("damagedLog", count <= damaged.length)) return;
+        violate(`node ${node.id} truncates to ${baseIndex}, past snapshot ${older?.lastIndex}`);
+      },
+    };
+  },
 };

@@ -1,6 +1,6 @@
 /**
  * Liveness checks for membership: added nodes reach their intended role, and removed nodes are
- * notified and stop.
+ * notified and stop. `slowMs` is the time that lasting conditions add to a bound.
  */
 import type { MembershipResult } from "../../../src/model/cluster-status";
 import type { RequestError } from "../../../src/model/errors";
@@ -30,31 +30,31 @@ const GONE_MS_MAX = 10_000;
 type Core = readonly SimulatedNode[];
 
 /** Checks that every eligible learner in the core is promoted. */
-export function checkLearnersPromoted(run: Run, core: Core): void {
+export function checkLearnersPromoted(run: Run, core: Core, slowMs = 0): void {
   const waiting = () =>
     run.configuration.learners.filter(
       ({ id, stays }) => !stays && core.some((node) => node.id === id),
     );
-  if (run.cluster.runUntil(() => waiting().length === 0, PROMOTED_MS_MAX)) return;
+  if (run.cluster.runUntil(() => waiting().length === 0, PROMOTED_MS_MAX + slowMs)) return;
   const ids = waiting().map(({ id }) => id);
   run.cluster.violate(LEARNERS_PROMOTED, `up-to-date learners were not promoted: ${ids}`);
 }
 
 /** Checks that the log records the new address of every moved node. */
-export function checkAddressesUpdated(run: Run, core: Core): void {
+export function checkAddressesUpdated(run: Run, core: Core, slowMs = 0): void {
   const lost = () =>
     membersOf(run.configuration).filter(({ id, peerAddress }) =>
       core.some((node) => node.id === id && node.address !== peerAddress),
     );
-  if (run.cluster.runUntil(() => lost().length === 0, MOVED_MS_MAX)) return;
+  if (run.cluster.runUntil(() => lost().length === 0, MOVED_MS_MAX + slowMs)) return;
   const addresses = lost().map(({ id, peerAddress }) => `${id} at ${peerAddress}`);
   run.cluster.violate(ADDRESSES_UPDATED, `members have outdated addresses: ${addresses}`);
 }
 
 /** Checks that removed nodes that reach the core stop instead of campaigning forever. */
-export function checkRemovedNodesStop(run: Run, core: Core): void {
+export function checkRemovedNodesStop(run: Run, core: Core, slowMs = 0): void {
   const left = () => leaversOf(run, core).filter(({ isPaused }) => !isPaused);
-  if (run.cluster.runUntil(() => left().length === 0, GONE_MS_MAX)) return;
+  if (run.cluster.runUntil(() => left().length === 0, GONE_MS_MAX + slowMs)) return;
   const ids = left().map(({ id }) => id);
   run.cluster.violate(REMOVED_NODES_STOP, `removed nodes are still running: ${ids}`);
 }

@@ -44,7 +44,7 @@ export function checkLeaderStepsDown({ cluster }: Run, core: Core): void {
 }
 
 /** Checks that the disk ID of every core node that has connected to the leader is bound soon. */
-export function checkDisksBound({ cluster }: Run, core: Core): void {
+export function checkDisksBound({ cluster }: Run, core: Core, slowMs = 0): void {
   const areBound = () => {
     const leader = cluster.leader();
     const context = leader && contextOf(leader);
@@ -53,7 +53,7 @@ export function checkDisksBound({ cluster }: Run, core: Core): void {
     const bound = members.filter(({ diskId }) => diskId !== null);
     return core.every(({ id }) => bound.some((member) => member.id === id));
   };
-  if (cluster.runUntil(areBound, SOON_MS)) return;
+  if (cluster.runUntil(areBound, SOON_MS + slowMs)) return;
   cluster.violate(DISKS_BOUND, "a core node is never bound to its disk");
 }
 

@@ -15,7 +15,7 @@ const REOPENED_MS_MAX = 10_000;
 const QUIET_MS = 7000;
 
 /** Throws `InvariantViolation` if a link does not open or stay open. */
-export function checkLinksOpen({ cluster }: Run, core: readonly SimulatedNode[]): void {
+export function checkLinksOpen({ cluster }: Run, core: readonly SimulatedNode[], slowMs = 0): void {
   const { network } = cluster;
   const pairs = core.flatMap((from) =>
     core.filter((to) => to !== from).map((to) => ({ from, to })),
@@ -24,7 +24,7 @@ export function checkLinksOpen({ cluster }: Run, core: readonly SimulatedNode[])
   const named = (isAtFault: (position: number) => boolean) =>
     pairs.filter((_, position) => isAtFault(position)).map(({ from, to }) => `${from.id}→${to.id}`);
 
-  if (!cluster.runUntil(() => !links().includes(null), REOPENED_MS_MAX)) {
+  if (!cluster.runUntil(() => !links().includes(null), REOPENED_MS_MAX + slowMs)) {
     const closed = links();
     cluster.violate(LINKS_OPEN, `not open: ${named((position) => closed[position] === null)}`);
   }

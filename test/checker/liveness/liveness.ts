@@ -36,7 +36,7 @@ import { checkLimitsServed } from "./limit-liveness";
 import { checkLinksOpen } from "./link-liveness";
 import { checkAllEnroll } from "./named-nodes";
 import { checkPromptness } from "./promptness";
-import { fitsQuota } from "./quota-space";
+import { isQuotaFull } from "./quota-space";
 import { checkSlowProgress } from "./slow-hardware";
 
 /** Deadline for recovery, in virtual time. */
@@ -78,7 +78,7 @@ export function checkLiveness(run: Run, chosen?: Core): void {
   // Test reads first, because they must not depend on a write.
   checkService(run, core, ["read"]);
   checkService(run, core, ["write", "read"]);
-  checkPromptness(run, asking);
+  checkPromptness(run, withinQuota(run));
   checkHealth(run, core);
   checkEqualStates(run, core);
   checkLevel(run, core);
@@ -88,7 +88,7 @@ export function checkLiveness(run: Run, chosen?: Core): void {
   checkAddressesUpdated(run, core);
   if (run.scenario.setup.churn) checkMembershipChange(run, core);
   checkStalenessKnown(run, core);
-  checkLeadershipTransfer(run, core, asking.write);
+  checkLeadershipTransfer(run, core, withinQuota(run).write);
   checkFullDiskLiveness(run, core);
   checkService(run, core, ["read"]);
   // A node that is waiting for an earlier slow sync cannot respond in a new term.
@@ -208,7 +208,8 @@ function checkService(run: Run, core: Core, kinds: readonly ("read" | "write")[]
   };
   cluster.act(() => {
     for (const node of core) {
-      for (const kind of kinds) retryUntilOk(`a ${kind} on node ${node.id}`, asking[kind](node));
+      for (const kind of kinds)
+        retryUntilOk(`a ${kind} on node ${node.id}`, withinQuota(run)[kind](node));
     }
   });
   if (cluster.runUntil(() => waiting.size === 0, PROGRESS_MS_MAX)) return;
@@ -218,22 +219,36 @@ function checkService(run: Run, core: Core, kinds: readonly ("read" | "write")[]
 type Core = readonly SimulatedNode[];
 export type Question = (settle: (end: unknown) => void) => void;
 
-export const asking: Readonly<Record<"read" | "write", (node: SimulatedNode) => Question>> = {
+type Requests = Readonly<Record<"read" | "write", (node: SimulatedNode) => Question>>;
+
+export const asking: Requests = {
   read: (node) => (settle) =>
     node.ask(settle, (actor, answer) =>
       actor.handle.execute({ kind: "catchUp" }, trusted(ATTEMPT_MS), answer),
     ),
-  write: (node) => (settle) =>
-    node.ask(settle, (actor, answer) =>
-      inspect(actor).proposals.propose(toCommand(freshWrite(node)), trusted(ATTEMPT_MS), answer),
-    ),
+  write: (node) => proposing(node, () => freshSet(node)),
 };
 
 /** A full quota refuses a set, but the cluster must still commit a delete. */
-const freshWrite = (node: SimulatedNode): WriteCall =>
-  fitsQuota(node)
-    ? freshSet(node)
-    : { op: "delete", key: freshSet(node).key, condition: null, idempotencyKey: null };
+const withinQuota = (run: Run): Requests => ({
+  ...asking,
+  write: (node) =>
+    proposing(node, () => (isQuotaFull(run, 0, 1) ? freshDelete(node) : freshSet(node))),
+});
+
+const proposing =
+  (node: SimulatedNode, write: () => WriteCall): Question =>
+  (settle) =>
+    node.ask(settle, (actor, answer) =>
+      inspect(actor).proposals.propose(toCommand(write()), trusted(ATTEMPT_MS), answer),
+    );
+
+const freshDelete = (node: SimulatedNode): WriteCall => ({
+  op: "delete",
+  key: freshSet(node).key,
+  condition: null,
+  idempotencyKey: null,
+});
 
 const freshSet = ({ id }: SimulatedNode): WriteCall => ({
   op: "set",

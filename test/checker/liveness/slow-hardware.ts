@@ -7,6 +7,10 @@ import { inspect } from "../../support/inspect";
 import { PROGRESS, STABLE_TERMS } from "../check-names";
 import { applyConditions, exchangeMs, recoveryDelayMs } from "../conditions";
 import type { Run } from "../run";
+import { checkAddressesUpdated, checkLearnersPromoted, checkRemovedNodesStop } from "./departures";
+import { checkDisksBound } from "./leadership-liveness";
+import { checkLinksOpen } from "./link-liveness";
+import { isQuotaFull } from "./quota-space";
 
 type Core = readonly SimulatedNode[];
 
@@ -16,19 +20,20 @@ const REQUEST_MS = 2000;
 const RETRY_MS = 500;
 /** At 1 Mbit/s, it occupies a link for more than two election timeouts. */
 const LARGE_BYTES = 150_000;
+const SMALL_BYTES = 40;
 /** A leader that a delayed message deposes gets successors. */
 const LEADERS_MAX = 3;
 
 /**
- * Checks that the core serves requests, keeps its leader, and replaces one that is killed. Then it
- * ends the conditions, so that the other checks demand full speed right after a slow period.
+ * Checks that the core serves requests, keeps its leader, replaces one that is killed, and settles.
+ * Then it ends the conditions, so that the other checks demand full speed after a slow period.
  */
 export function checkSlowProgress(run: Run, core: Core, progressMs: number): void {
   const { cluster, scenario } = run;
   const serve = (nodes: Core, bytes: number) => demandService(run, nodes, bytes, progressMs);
   const { conditions, quotaBytes, requestLimits } = scenario.setup;
   const largestBytes = Math.min(LARGE_BYTES, (requestLimits?.requestBytesMax ?? Infinity) / 2);
-  const bytes = conditions?.bytesPerMs && quotaBytes === undefined ? largestBytes : 0;
+  const bytes = conditions?.bytesPerMs && quotaBytes === undefined ? largestBytes : SMALL_BYTES;
   const leaderTerm = () => inspect(cluster.leader())?.context.currentTerm;
   serve(core, 0);
   for (let leaders = 1; ; leaders++) {
@@ -40,8 +45,31 @@ export function checkSlowProgress(run: Run, core: Core, progressMs: number): voi
   // The supervisor of the liveness phase restarts it.
   cluster.act(() => cluster.leader()?.kill());
   serve(core, 0);
+  const slowMs = recoveryDelayMs(scenario.setup) + catchUpMs(run);
+  checkDisksBound(run, core, slowMs);
+  checkLearnersPromoted(run, core, slowMs);
+  checkAddressesUpdated(run, core, slowMs);
+  checkRemovedNodesStop(run, core, slowMs);
+  checkCaughtUp(run, core, progressMs + slowMs);
+  checkLinksOpen(run, core, slowMs);
+  run.watchers.checkDelivered(core, slowMs);
   applyConditions(cluster, null);
   cluster.run(exchangeMs(scenario.setup));
+}
+
+/**
+ * All nodes must follow one leader, and sync and apply everything that is committed now. The target
+ * is fixed, because a slow cluster with leases or clients may always have an entry in flight.
+ */
+function checkCaughtUp({ cluster, globalState }: Run, core: Core, boundMs: number): void {
+  const index = globalState.committedIndex;
+  const isBehind = ({ running, witness }: SimulatedNode) =>
+    running === null ||
+    inspect(running).host.roleStatus.leaderId !== cluster.leader()?.id ||
+    Math.min(running.actor.appliedIndex, witness.durableIndex) < index;
+  if (cluster.runUntil(() => !core.some(isBehind), boundMs)) return;
+  const ids = core.filter(isBehind).map(({ id }) => id);
+  cluster.violate(PROGRESS, `after ${boundMs} ms, nodes ${ids} lack the leader or entry ${index}`);
 }
 
 /** Each node must commit a write of `bytes`, serve a linearizable read, and report ready. */
@@ -75,11 +103,11 @@ export function demandService(run: Run, nodes: Core, bytes: number, progressMs: 
   cluster.violate(PROGRESS, `after ${boundMs} ms: ${[...waiting.values()].join("; ")}`);
 }
 
-/** A set of a unique value, or a delete if `bytes` is 0, which even a full quota admits. */
-function writeOf({ cluster }: Run, { host }: SimulatedNode, bytes: number) {
+/** A set of a unique value, or a delete if `bytes` is 0 or does not fit the quota. */
+function writeOf(run: Run, { host }: SimulatedNode, bytes: number) {
   const target = { key: textToKey("slow"), condition: null, idempotencyKey: null };
-  if (bytes === 0) return toCommand({ op: "delete", ...target });
-  const text = `slow-${host}-${cluster.clock.nowMs}`.padEnd(bytes, ".");
+  if (bytes === 0 || isQuotaFull(run, bytes, 1)) return toCommand({ op: "delete", ...target });
+  const text = `slow-${host}-${run.cluster.clock.nowMs}`.padEnd(bytes, ".");
   return toCommand({ op: "set", ...target, value: { kind: "text", text } });
 }
 

@@ -92,7 +92,7 @@ export class Watchers {
   }
 
   /** Checks that every watcher catches up after the core is healed. */
-  checkDelivered(core: readonly SimulatedNode[]): void {
+  checkDelivered(core: readonly SimulatedNode[], slowMs = 0): void {
     const { cluster, order } = this.#run;
     const isKept = ({ running }: SimulatedNode) =>
       (running?.projection.level ?? 0) >= HISTORY_LEVEL;
@@ -100,7 +100,7 @@ export class Watchers {
     const { revision: latest } = order.model.present;
     const checks = this.#checks.flatMap(({ check, process }) => (process?.isOver ? [] : [check]));
     const stalled = () => checks.filter(({ next }) => next === null || next <= latest);
-    if (cluster.runUntil(() => stalled().length === 0, DELIVERY_MS_MAX)) return;
+    if (cluster.runUntil(() => stalled().length === 0, DELIVERY_MS_MAX + slowMs)) return;
     const revisions = stalled().map(({ next }) => next);
     cluster.violate(
       WATCH_DELIVERY,
