@@ -11,6 +11,7 @@ import type { ClusterObserver, SimulatedNode } from "../../../src/simulation/nod
 import type { Seeded } from "../../../src/simulation/runtime/seeded";
 import type { SimulatedProcess } from "../../../src/simulation/runtime/simulated-process";
 import { WATCH_DELIVERY } from "../check-names";
+import { exchangeMs } from "../conditions";
 import { installs } from "../marks";
 import { changeText } from "../models/txn-model";
 import { WatchCheck, type Watched } from "../models/watch-check";
@@ -28,6 +29,8 @@ export interface WatcherOptions extends Watched {
 
 /** Timeout for starting a watch. */
 const TIMEOUT_MS = 500;
+/** A start is forwarded, waits for the read round in flight, and needs a round of its own. */
+const START_EXCHANGES = 3;
 /** Delay before a client tries another node. */
 const PAUSE_MS = 200;
 /** A client switches nodes after this long without a message. */
@@ -132,10 +135,14 @@ class Watcher {
     this.#stream = stream;
     this.#check.part = null;
     const { spans, wantsPrevious } = this.#options;
+    // In the liveness phase, the timeout must be one that the hardware can meet.
+    const { programs, scenario } = this.#run;
+    const slowMs = programs.listening === null ? 0 : START_EXCHANGES * exchangeMs(scenario.setup);
+    const timeoutMs = TIMEOUT_MS + slowMs;
     clients.watch(
       node,
       { spans, wantsPrevious, from: this.#check.next as Revision | null },
-      { timeoutMs: TIMEOUT_MS, sink: (message) => this.#onMessage(stream, message) },
+      { timeoutMs, sink: (message) => this.#onMessage(stream, message) },
       (end) => this.#onBegun(stream, end, floor),
     );
     this.#awaitSilence(stream);
