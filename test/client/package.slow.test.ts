@@ -63,6 +63,8 @@ describe("the client bundle", () => {
         "src/base/web-globals.ts",
         "src/model/errors.ts",
         "src/base/json/parts.ts",
+        "src/model/announcement.ts",
+        "src/model/levels.ts",
         "src/model/limits.ts",
         "src/model/lineage.ts",
         "src/model/session.ts",

@@ -1,9 +1,10 @@
 /** Adjusts the state of a client, so that a short test reaches what takes a program much longer. */
 import type { Client } from "../../src/client";
+import type { Calls } from "../../src/client/calls/calls";
 import type { Sessions, SessionTuning } from "../../src/client/calls/sessions";
 
 const sharedOf = (client: Client) =>
-  Reflect.get(client, "shared") as { calls: { longRequests: object }; sessions: Sessions };
+  Reflect.get(client, "shared") as { calls: Calls; sessions: Sessions };
 
 /** Occupies the client's one dedicated stream, so that even a lone watch or lock wait is shared. */
 export function shareAllStreams(client: Client): Client {
@@ -12,7 +13,15 @@ export function shareAllStreams(client: Client): Client {
 }
 
 /** Changes when the client opens and leaves sessions. */
-export function tuneSessions(client: Client, tuning: Partial<SessionTuning>): Client {
-  Object.assign(sharedOf(client).sessions.tuning, tuning);
+export function tuneSessions(
+  client: Client,
+  { reopenDelayMs, ...tuning }: Partial<SessionTuning & { reopenDelayMs: number }>,
+): Client {
+  const { calls, sessions } = sharedOf(client);
+  Object.assign(sessions.tuning, tuning);
+  if (reopenDelayMs === undefined) return client;
+  for (const endpoint of calls.endpoints.all) {
+    Object.assign(calls.supportOf(endpoint).sessions, { recheckMs: reopenDelayMs });
+  }
   return client;
 }

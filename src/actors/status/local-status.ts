@@ -53,6 +53,11 @@ export class LocalStatus {
     this.electionTimeoutMs = options.timing.electionTimeoutMs;
   }
 
+  /** The cluster's level, as far as this node has applied the log. */
+  get level(): number {
+    return this.#options.projection.level;
+  }
+
   /** Whether retained revisions before the current one can be read. */
   get hasHistory(): boolean {
     return this.#options.projection.level >= HISTORY_LEVEL;

@@ -79,7 +79,7 @@ interface RequestContext {
  */
 export function createApi(service: Service, options: ApiOptions) {
   const { clock, node } = service;
-  const replies = new Replies(node);
+  const replies = new Replies(node, service.limits);
   const unrouted = new FallbackHandler(replies);
   const { monitor } = options;
   const metrics = new HttpMetrics(monitor.certificates);

@@ -137,6 +137,8 @@ function generateDocument(app: AnyElysia) {
         "Every response carries `X-Balsa-Node` and, if known, `X-Balsa-Cluster`, " +
         "`X-Balsa-Leader`, `X-Balsa-Term` and `X-Balsa-Revision`. A restored or named founder " +
         "withholds `X-Balsa-Cluster` until it has its first entry, because the ID may change. " +
+        "`X-Balsa-Supports` announces the cluster's level and the node's limits, as in " +
+        "`level=6, max-txn-ops=128, max-request-bytes=1572864`; ignore unknown members. " +
         "Later releases can add fields to a response, and values to its lists of strings.",
     },
     servers: [{ url: "/" }],

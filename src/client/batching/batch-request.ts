@@ -15,6 +15,7 @@ import {
   wrongCluster,
 } from "../http/attempts";
 import type { Deadline, Reply } from "../http/call";
+import type { Evidence } from "../http/endpoint-support";
 import { errorFromException, errorFromReply, noResponseError } from "../http/error-mapping";
 import { UnexpectedServerError } from "../http/exchange";
 import { readErrorBody } from "../http/requests";
@@ -35,19 +36,9 @@ export interface BatchEntry {
   readonly fields: string;
 }
 
-/**
- * What a request showed about its endpoint:
- * - `supported`: it ran the batch.
- * - `unsupported`: it is an older node, or a proxy that does not pass the route on.
- * - `broken`: the connection broke. A browser reports a failed preflight like this.
- * - `timedOut`: there was no response in time.
- * - `unknown`: the endpoint is down, or it refused the batch as it would any request.
- */
-export type BatchSupport = "supported" | "unsupported" | "broken" | "timedOut" | "unknown";
-
 export interface BatchListener {
   /** Called before the attempts are settled, so that their retries can take it into account. */
-  onSupport(support: BatchSupport): void;
+  onEvidence(evidence: Evidence): void;
   /** Called for each attempt that was not run because the endpoint has no such route. */
   sendAlone(attempt: PendingAttempt): void;
 }
@@ -66,7 +57,6 @@ export class BatchRequest {
   private pendingCount: number;
   private readonly aborter = new AbortController();
   private readonly cleanups: (() => void)[] = [];
-  private isSupportReported = false;
   /** Describes the mismatch if the response is from another cluster. */
   private otherCluster: string | null = null;
 
@@ -91,7 +81,7 @@ export class BatchRequest {
     this.startTimers();
     this.listenToSignals();
     try {
-      const exchange = this.attempts.createExchange(first.call, this.aborter.signal);
+      const exchange = this.attempts.createExchange(endpoint, first.call, this.aborter.signal);
       const init = { method: "POST", headers, body: this.encode(batchMs) };
       const response = await exchange.send(
         url,
@@ -125,7 +115,7 @@ export class BatchRequest {
       const deadlines = this.deadlinesAt(group);
       const onTimeout = () => {
         this.giveUp(group, timedOutError);
-        if (this.pendingCount === 0) this.reportSupport("timedOut");
+        if (this.pendingCount === 0) this.listener.onEvidence("timedOut");
       };
       this.cleanups.push(afterRunning(this.attempts.runtime, delayMs, deadlines, onTimeout));
     }
@@ -172,7 +162,7 @@ export class BatchRequest {
   }
 
   private async readOutcomes(response: HttpResponse, endpoint: string): Promise<void> {
-    this.reportSupport("supported");
+    this.listener.onEvidence("works");
     this.otherCluster = this.attempts.cluster.checkResponse(response, endpoint);
     await readLines(response, (line) => this.receive(this.attempts.readJson(line)));
     for (const { settle, tried } of this.takePending()) {
@@ -198,7 +188,7 @@ export class BatchRequest {
     const [{ attempt: first }] = this.entries;
     const isNode = errorFromReply(reply, isObject, first.tried)?.code !== "unexpected_answer";
     if ((isNode ? isRouteRefused : isRefusedByProxy)(response.status)) return this.handBack();
-    this.reportSupport("unknown");
+    this.listener.onEvidence("none");
     if (isNode) this.otherCluster = this.attempts.cluster.checkResponse(response, endpoint);
     for (const attempt of this.takePending()) attempt.settle(this.resultOf(attempt, reply));
   }
@@ -216,17 +206,17 @@ export class BatchRequest {
         return;
       }
       // A gateway's 5xx is temporary. A success of another type means that it alters responses.
-      this.reportSupport(thrown.status < 300 ? "unsupported" : "unknown");
+      this.listener.onEvidence(thrown.status < 300 ? "refused" : "none");
     }
     for (const { settle, tried } of this.takePending()) {
       const error = errorFromException(thrown, tried);
-      this.reportSupport(error.code === "no_answer" ? "broken" : "unknown");
+      this.listener.onEvidence(error.code === "no_answer" ? "broken" : "none");
       settle(error);
     }
   }
 
   private handBack(): void {
-    this.reportSupport("unsupported");
+    this.listener.onEvidence("refused");
     for (const attempt of this.takePending()) this.listener.sendAlone(attempt);
   }
 
@@ -244,12 +234,6 @@ export class BatchRequest {
     this.pending.fill(null);
     this.pendingCount = 0;
     return attempts;
-  }
-
-  /** Only the first report counts. */
-  private reportSupport(support: BatchSupport): void {
-    if (!this.isSupportReported) this.listener.onSupport(support);
-    this.isSupportReported = true;
   }
 }
 

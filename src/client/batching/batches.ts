@@ -4,7 +4,6 @@
  * been sent alone.
  */
 import type { AttemptResult, Attempts } from "../http/attempts";
-import type { EndpointSupport, Feature, FeatureSupport } from "../http/endpoint-support";
 import { BATCH_LENGTH_MAX, BATCH_OPERATIONS_MAX } from "../model/limits";
 import {
   AttemptQueue,
@@ -12,12 +11,7 @@ import {
   type QueuedAttempt,
   type UnplannedAttempt,
 } from "./attempt-queue";
-import {
-  type BatchEntry,
-  BatchRequest,
-  type BatchSupport,
-  type PendingAttempt,
-} from "./batch-request";
+import { type BatchEntry, BatchRequest, type PendingAttempt } from "./batch-request";
 
 /** The characters that a line needs for its braces and its timeout. */
 const LINE_OVERHEAD = 24;
@@ -36,7 +30,6 @@ export class Batches {
 
   constructor(
     private readonly attempts: Attempts,
-    private readonly support: EndpointSupport,
     /** If false, each call has a request of its own. */
     private readonly isBatching: boolean,
   ) {
@@ -44,8 +37,8 @@ export class Batches {
   }
 
   ordersWrites(endpoint: string): boolean {
-    const has = (feature: Feature) => !this.support.of(endpoint, feature).isMissing;
-    return this.isBatching && has("batches") && has("orderedWrites");
+    const { batches, orderedWrites } = this.attempts.supportOf(endpoint);
+    return this.isBatching && !batches.isMissing && !orderedWrites.isMissing;
   }
 
   /**
@@ -76,7 +69,7 @@ export class Batches {
       if (first !== undefined && !(queued.mayShare && takesMore)) break;
       const isBatched = first !== undefined || this.startsBatch(lane, queued, tried.endpoint);
       if (isBatched && first === undefined) {
-        takesMore = !this.support.of(tried.endpoint, "batches").isMissing;
+        takesMore = !this.attempts.supportOf(tried.endpoint).batches.isMissing;
       }
       const fields = isBatched ? (call.batched?.encode() ?? null) : null;
       if (fields === null) {
@@ -111,9 +104,9 @@ export class Batches {
   private startsBatch(lane: Lane, { attempt, mayShare }: QueuedAttempt, endpoint: string): boolean {
     const avoidsUrl = attempt.call.batched?.avoidsUrl === true;
     if (!avoidsUrl && !(mayShare && lane.size > 1)) return false;
-    const { isBlocked, isMissing } = this.support.of(endpoint, "batches");
+    const { isMissing, state } = this.attempts.supportOf(endpoint).batches;
     // A URL may reach another key, and a proxy that has refused one batch may pass a smaller one.
-    return !isMissing || (avoidsUrl && !isBlocked);
+    return !isMissing || (avoidsUrl && state !== "silent");
   }
 
   private sendBatch(lane: Lane, entries: readonly QueuedEntry[]): void {
@@ -123,24 +116,11 @@ export class Batches {
       this.sendAlone(lane, first.attempt);
       return;
     }
-    const { endpoint } = first.attempt.tried;
-    const support = this.support.of(endpoint, "batches");
-    const wasSuspected = support.isSuspected;
-    let servesOtherRoutes = false;
-    // If this batch times out too, a probe distinguishes a stalled node from a blocked route.
-    if (support.isInDoubt) {
-      support.isInDoubt = false;
-      void this.attempts.probe(endpoint, "/livez").then((response) => {
-        servesOtherRoutes = response !== null;
-      });
-    }
+    const record = this.attempts.supportOf(first.attempt.tried.endpoint).batches.observeRequest();
+    // A single large call may be refused for its size, which says nothing about other batches.
+    const isLarge = first.fields.length > BATCH_LENGTH_MAX;
     const request = new BatchRequest(this.attempts, [first, ...others], {
-      onSupport: (shown) => {
-        // A single large call may be refused for its size, which says nothing about other batches.
-        if (shown === "unsupported" && first.fields.length > BATCH_LENGTH_MAX) return;
-        const isBlocked = servesOtherRoutes || (shown === "broken" && wasSuspected);
-        this.recordSupport(support, shown, isBlocked);
-      },
+      onEvidence: (evidence) => record(isLarge && evidence === "refused" ? "none" : evidence),
       sendAlone: (attempt) => {
         const queued = entries.find((entry) => entry.attempt === attempt)?.queued;
         const { batched: _, ...unbatched } = attempt.call;
@@ -160,17 +140,5 @@ export class Batches {
       attempt.settle(result);
       release();
     });
-  }
-
-  /** A node that has run a batch keeps getting them when it stalls or restarts. */
-  private recordSupport(support: FeatureSupport, shown: BatchSupport, isBlocked: boolean): void {
-    if (shown === "unknown") return;
-    if (shown === "supported" || shown === "unsupported") support.record(shown === "supported");
-    else if (support.isConfirmed) {
-      // Browsers report the refused preflight of a downgraded node as a broken connection.
-      if (shown === "broken" && this.attempts.runtime.pageOrigin) support.isConfirmed = false;
-    } else if (isBlocked) support.record(false, true);
-    else if (shown === "broken") support.suspect();
-    else support.isInDoubt = true;
   }
 }

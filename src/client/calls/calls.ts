@@ -9,7 +9,7 @@ import { Batches } from "../batching/batches";
 import { Attempts, abortedError } from "../http/attempts";
 import type { Call, CallOptions, CallResult, Deadline } from "../http/call";
 import { parseTlsOptions } from "../http/certificates";
-import { EndpointSupport } from "../http/endpoint-support";
+import type { EndpointSupport } from "../http/endpoint-support";
 import { Endpoints } from "../http/endpoints";
 import {
   type AttemptContext,
@@ -54,7 +54,6 @@ export interface CallLimits {
 /** What a client's calls share with their forks. */
 interface Senders {
   readonly attempts: Attempts;
-  readonly support: EndpointSupport;
   readonly backoffs: PerRequest<Backoffs>;
   readonly batches: PerRequest<Batches>;
   readonly longRequests: PerRequest<LongRequests>;
@@ -79,7 +78,6 @@ export function createCalls(options: ClientOptions): Calls {
     chooseTransport(options, certificates),
     new KnownCluster(),
   );
-  const support = new EndpointSupport(runtime);
   const isBatching = Boolean(options.batching ?? true);
   const endpoints = new Endpoints(options.endpoints, certificates === null ? "http" : "https");
   const tryTimeoutMsMax = options.tryTimeoutMs ?? SERVER_TIMEOUT_MS_MAX;
@@ -87,13 +85,9 @@ export function createCalls(options: ClientOptions): Calls {
   const leaderSearch = new LeaderSearch(attempts, endpoints);
   const senders = {
     attempts,
-    support,
     backoffs: new PerRequest(runtime, () => new Backoffs(runtime)),
-    batches: new PerRequest(runtime, () => new Batches(attempts, support, isBatching)),
-    longRequests: new PerRequest(
-      runtime,
-      () => new LongRequests(runtime, attempts.cluster, support),
-    ),
+    batches: new PerRequest(runtime, () => new Batches(attempts, isBatching)),
+    longRequests: new PerRequest(runtime, () => new LongRequests(attempts)),
     leaderSearch,
   };
   return new Calls(endpoints, senders, limits, () => options);
@@ -153,9 +147,9 @@ export class Calls {
     return this.senders.batches.current.ordersWrites(this.endpoints.current);
   }
 
-  /** Records that an endpoint has refused `after`. */
-  recordUnordered(endpoint: string): void {
-    this.senders.support.of(endpoint, "orderedWrites").record(false);
+  /** Returns what an endpoint supports. The default is the one that the next call tries first. */
+  supportOf(endpoint: string | null = null): EndpointSupport {
+    return this.senders.attempts.supportOf(endpoint ?? this.endpoints.current);
   }
 
   /** Returns a copy with its own endpoint rotation, whose failovers do not affect other calls. */

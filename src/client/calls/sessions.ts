@@ -15,8 +15,6 @@ import type { Calls } from "./calls";
 export interface SessionTuning {
   /** A program that writes less often than this never opens a session. */
   readonly writesBeforeOpening: number;
-  /** The delay after a failed attempt to open one. */
-  readonly reopenDelayMs: number;
   /** A session that has been idle this long gets no new writes, because it may expire soon. */
   readonly idleMsMax: number;
   /** Limits the slots that are used in each session. */
@@ -25,7 +23,6 @@ export interface SessionTuning {
 
 const DEFAULT_TUNING: SessionTuning = {
   writesBeforeOpening: 16,
-  reopenDelayMs: 10_000,
   // The remaining ten minutes are the retention that every key is promised.
   idleMsMax: SESSION_IDLE_MS_MIN - 10 * 60_000,
   slotsMax: Number.POSITIVE_INFINITY,
@@ -66,10 +63,8 @@ export class Sessions {
   readonly tuning: SessionTuning = { ...DEFAULT_TUNING };
   /** There are several if one has too few slots for the concurrent writes. */
   private readonly sessions = new Set<Session>();
-  /** Successful writes with a random key since the last attempt to open a session. */
+  /** Successful writes with a random key since a session was last opened. */
   private randomKeyWrites = 0;
-  /** No session is opened before this time. It is infinite while one is being opened. */
-  private opensAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(private readonly calls: Calls) {}
 
@@ -158,7 +153,8 @@ export class Sessions {
     const newest = [...this.sessions].at(-1);
     if (newest !== undefined && newest.nextIndex < newest.slotCount) return;
     if (++this.randomKeyWrites < this.tuning.writesBeforeOpening) return;
-    if (this.calls.runtime.nowMs() >= this.opensAtMs) void this.open();
+    // A failure is harmless, because random keys are just as safe.
+    this.calls.supportOf().sessions.tryInBackground(() => this.open());
   }
 
   private async open(): Promise<void> {
@@ -166,18 +162,11 @@ export class Sessions {
     const usedAt = this.now();
     const send = jsonRequest({ method: "POST", path: "/v1/sessions" });
     const call = { retryPolicy: "once", isLong: true, shape: isSessionAnswer, send } as const;
-    this.opensAtMs = Number.POSITIVE_INFINITY;
-    try {
-      // A fork keeps a failure here from moving other calls to another endpoint.
-      const { data } = await calls.fork().run(call, { timeoutMs: OPEN_TIMEOUT_MS });
-      const slotCount = Math.min(data.slots, tuning.slotsMax);
-      const slots = { slotCount, freeSlots: [], nextIndex: 0, retiredCount: 0 };
-      this.sessions.add({ id: data.session, usedAt, ...slots });
-      this.opensAtMs = Number.NEGATIVE_INFINITY;
-    } catch {
-      // Random keys are just as safe, and clusters of earlier releases have nothing else.
-      this.opensAtMs = calls.runtime.nowMs() + tuning.reopenDelayMs;
-    }
+    // A fork keeps a failure here from moving other calls to another endpoint.
+    const { data } = await calls.fork().run(call, { timeoutMs: OPEN_TIMEOUT_MS });
+    const slotCount = Math.min(data.slots, tuning.slotsMax);
+    const slots = { slotCount, freeSlots: [], nextIndex: 0, retiredCount: 0 };
+    this.sessions.add({ id: data.session, usedAt, ...slots });
     this.randomKeyWrites = 0;
   }
 

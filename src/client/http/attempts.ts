@@ -9,6 +9,7 @@ import {
   SUSPENDED_MS_MIN,
 } from "../model/limits";
 import type { Call, CallResult, Deadline } from "./call";
+import { EndpointSupport } from "./endpoint-support";
 import {
   type AttemptContext,
   clientError,
@@ -37,6 +38,7 @@ export type AttemptResult<Data = unknown> = CallResult<Data> | ClientError;
 
 export class Attempts {
   readonly readJson: (json: string) => unknown;
+  private readonly support = new Map<string, EndpointSupport>();
 
   constructor(
     readonly runtime: ClientRuntime,
@@ -46,7 +48,18 @@ export class Attempts {
     this.readJson = runtime.readJson ?? JSON.parse;
   }
 
+  supportOf(endpoint: string): EndpointSupport {
+    let support = this.support.get(endpoint);
+    if (support === undefined) {
+      const probe = async () => (await this.probe(endpoint, "/livez")) !== null;
+      support = new EndpointSupport(this.runtime, probe);
+      this.support.set(endpoint, support);
+    }
+    return support;
+  }
+
   createExchange(
+    endpoint: string,
     { lane, retryPolicy }: Pick<Call<unknown>, "lane" | "retryPolicy">,
     signal: AbortSignal,
   ): Exchange {
@@ -60,6 +73,7 @@ export class Attempts {
       pageOrigin: runtime.pageOrigin ?? null,
       readJson,
       signal,
+      support: this.supportOf(endpoint),
       transport,
     });
   }
@@ -71,9 +85,12 @@ export class Attempts {
     const { signal } = deadline;
     if (signal?.aborted) return abortedError(tried, false);
     const timeout = new AbortController();
-    const cancelTimer = afterRunning(this.runtime, attemptMs, [deadline], () => timeout.abort());
+    const exchange = this.createExchange(endpoint, call, timeout.signal);
+    const cancelTimer = afterRunning(this.runtime, attemptMs, [deadline], () => {
+      exchange.hasTimedOut = true;
+      timeout.abort();
+    });
     const stopListening = onAbort(this.runtime, signal, () => timeout.abort(signal?.reason));
-    const exchange = this.createExchange(call, timeout.signal);
     try {
       const reply = await call.send({ endpoint, exchange, timeout: serverTimeout(attemptMs) });
       const failure = errorFromReply(reply, call.shape, tried);
@@ -101,7 +118,7 @@ export class Attempts {
     const timeout = new AbortController();
     const cancelTimer = this.runtime.after(PROBE_TIMEOUT_MS, () => timeout.abort());
     try {
-      const exchange = this.createExchange({ retryPolicy: "read" }, timeout.signal);
+      const exchange = this.createExchange(endpoint, { retryPolicy: "read" }, timeout.signal);
       const response = await exchange.send(endpoint + path, {});
       await response.text();
       return response;

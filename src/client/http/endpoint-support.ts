@@ -1,65 +1,144 @@
-/** Remembers which routes an endpoint lacks, because it is an older node or behind a proxy. */
+/**
+ * What an endpoint supports. Nodes announce their level and limits in every response. Requests show
+ * the rest, because older nodes announce nothing, and a proxy can remove the header, block a route
+ * or choose another node each time. Every feature has a fallback, so a wrong entry costs only time.
+ */
+import { type Announcement, parseAnnouncement } from "../../model/announcement";
+import { MOVE_LEVEL, SESSION_LEVEL, WRITE_ORDER_LEVEL } from "../../model/levels";
+import { TXN_OPERATIONS_MAX } from "../../model/limits";
 import { BATCH_RECHECK_MS, STREAMS_RECHECK_MS } from "../model/limits";
-import type { Timers } from "./runtime";
+import type { ClientRuntime } from "./runtime";
 
-/** The features that have a fallback, and how long it is used before the next try. */
-const RECHECK_MS = {
-  batches: BATCH_RECHECK_MS,
-  orderedWrites: BATCH_RECHECK_MS,
-  sharedStreams: STREAMS_RECHECK_MS,
-} as const;
+const TRIAL_RECHECK_MS = 10_000;
+const SILENT_RECHECK_MS = 30_000;
+const LIMIT_RECHECK_MS = 60_000;
 
-const SUSPECTED_MS = 1_000;
+/** What a request showed. A browser reports a refused preflight as a `broken` connection. */
+export type Evidence = "works" | "refused" | "broken" | "timedOut" | "none";
 
-export type Feature = keyof typeof RECHECK_MS;
-
-/** What is known about one feature of one endpoint. */
-export class FeatureSupport {
-  /** Whether the endpoint has served the feature since it last lacked it. */
-  isConfirmed = false;
-  /** Whether a request has timed out before the feature was confirmed. */
-  isInDoubt = false;
-  /** Whether it counts as missing only because one connection has broken. */
-  isSuspected = false;
-  /** Whether its requests get no response. Trying them then costs more than a quick refusal. */
-  isBlocked = false;
-  private recheckAtMs = Number.NEGATIVE_INFINITY;
+export class EndpointSupport {
+  private readonly features: FeatureSupport[] = [];
+  readonly batches = this.add(BATCH_RECHECK_MS);
+  readonly sharedStreams = this.add(STREAMS_RECHECK_MS);
+  readonly orderedWrites = this.add(BATCH_RECHECK_MS, ({ level }) => level >= WRITE_ORDER_LEVEL);
+  readonly sessions = this.add(TRIAL_RECHECK_MS, ({ level }) => level >= SESSION_LEVEL);
+  readonly move = this.add(TRIAL_RECHECK_MS, ({ level }) => level >= MOVE_LEVEL);
+  /** From the latest response. */
+  announcement: Announcement | null = null;
+  private header: string | null = null;
+  private lowered = { operations: TXN_OPERATIONS_MAX, untilMs: 0 };
 
   constructor(
-    private readonly timers: Timers,
-    private readonly recheckMs: number,
+    readonly runtime: ClientRuntime,
+    /** Resolves to whether a node responds to a health check. */
+    readonly probe: () => Promise<boolean>,
   ) {}
 
-  get isMissing(): boolean {
-    return !this.isConfirmed && this.timers.nowMs() < this.recheckAtMs;
+  /** Limits the client's own transactions. Beyond the default, they would delay other writes. */
+  get operationsMax(): number {
+    const { operations, untilMs } = this.lowered;
+    const learned = this.runtime.nowMs() < untilMs ? operations : TXN_OPERATIONS_MAX;
+    return Math.min(learned, this.announcement?.txnOperationsMax ?? learned);
   }
 
-  record(isSupported: boolean, isBlocked = false): void {
-    this.isBlocked = isBlocked;
-    this.isConfirmed = isSupported;
-    this.isInDoubt = false;
-    this.isSuspected = false;
-    this.recheckAtMs = this.timers.nowMs() + (isSupported ? 0 : this.recheckMs);
+  /** Records that a transaction was too large. Halves it unless the known limit explains that. */
+  recordTooLarge(refused: number): void {
+    const operations = this.operationsMax < refused ? this.operationsMax : Math.ceil(refused / 2);
+    this.lowered = { operations, untilMs: this.runtime.nowMs() + LIMIT_RECHECK_MS };
   }
 
-  /** Uses the fallback only briefly, because the node may just have been restarted. */
-  suspect(): void {
-    this.isSuspected = true;
-    this.recheckAtMs = this.timers.nowMs() + SUSPECTED_MS;
+  recordHeader(header: string | null): void {
+    if (header === this.header) return;
+    this.header = header;
+    this.announcement = header === null ? null : parseAnnouncement(header);
+    for (const feature of this.features) feature.onAnnouncement(this.announcement);
+  }
+
+  private add(recheckMs: number, isIn?: (announcement: Announcement) => boolean): FeatureSupport {
+    const feature = new FeatureSupport(this, recheckMs, isIn);
+    this.features.push(feature);
+    return feature;
   }
 }
 
-export class EndpointSupport {
-  private readonly endpoints = new Map<string, Partial<Record<Feature, FeatureSupport>>>();
+export class FeatureSupport {
+  /** `doubted`: a request got no response. `silent`: nor did the next one, but a probe did. */
+  state: "unknown" | "works" | "refused" | "doubted" | "silent" = "unknown";
+  /** Null if the latest response says nothing about it. */
+  private isAnnounced: boolean | null = null;
+  private wasAnnounced = false;
+  private recheckAtMs = Number.NEGATIVE_INFINITY;
 
-  constructor(private readonly timers: Timers) {}
+  constructor(
+    private readonly endpoint: EndpointSupport,
+    /** How long the fallback is used after a refusal. */
+    private readonly recheckMs: number,
+    private readonly isIn?: (announcement: Announcement) => boolean,
+  ) {}
 
-  of(endpoint: string, feature: Feature): FeatureSupport {
-    const features = this.endpoints.get(endpoint);
-    const known = features?.[feature];
-    if (known !== undefined) return known;
-    const support = new FeatureSupport(this.timers, RECHECK_MS[feature]);
-    this.endpoints.set(endpoint, { ...features, [feature]: support });
-    return support;
+  /** Whether to use the fallback without trying the feature. */
+  get isMissing(): boolean {
+    const hasFailed = this.state === "refused" || this.state === "silent";
+    if (hasFailed && this.endpoint.runtime.nowMs() < this.recheckAtMs) return true;
+    return this.isAnnounced === false;
+  }
+
+  get isConfirmed(): boolean {
+    return this.isAnnounced ?? this.state === "works";
+  }
+
+  /** Only the first announcement ends a refusal, because the nodes behind a proxy may alternate. */
+  onAnnouncement(announcement: Announcement | null): void {
+    this.isAnnounced = (announcement && this.isIn?.(announcement)) ?? null;
+    if (!this.isAnnounced || this.wasAnnounced) return;
+    this.wasAnnounced = true;
+    if (this.state === "refused") this.state = "unknown";
+  }
+
+  record(state: "works" | "refused" | "silent"): void {
+    const delayMs = state === "silent" ? SILENT_RECHECK_MS : this.recheckMs;
+    this.state = state;
+    this.recheckAtMs = this.endpoint.runtime.nowMs() + delayMs;
+  }
+
+  /** Sends a request that no call waits for. The feature counts as refused until that succeeds. */
+  tryInBackground(request: () => Promise<void>): void {
+    if (this.isMissing) return;
+    this.record("refused");
+    request().then(
+      () => this.record("works"),
+      () => this.record("refused"),
+    );
+  }
+
+  /**
+   * Returns a function that records the first evidence of a request that starts now. If the last
+   * one got no response, a concurrent probe distinguishes a blocked route from a stalled node.
+   */
+  observeRequest(): (evidence: Evidence) => void {
+    const needsProbe = this.state === "doubted" || (this.state === "silent" && !this.isMissing);
+    let first: Evidence | null = null;
+    let isAlive = false;
+    const onUnanswered = () => {
+      if (this.state === "works") {
+        // A node that stalls or restarts keeps the feature, but it may have been downgraded.
+        if (first === "broken" && this.endpoint.runtime.pageOrigin) this.state = "doubted";
+      } else if (isAlive) this.record("silent");
+      else if (this.state !== "silent") this.state = "doubted";
+    };
+    if (needsProbe) {
+      this.state = "unknown";
+      void this.endpoint.probe().then((responds) => {
+        isAlive = responds;
+        // After a timeout, a late response would show only that the node is slow.
+        if (first === "broken") onUnanswered();
+      });
+    }
+    return (evidence) => {
+      if (first !== null) return;
+      first = evidence;
+      if (evidence === "works" || evidence === "refused") this.record(evidence);
+      else if (evidence !== "none") onUnanswered();
+    };
   }
 }

@@ -2,6 +2,7 @@
 
 import type { Staleness } from "../model/results";
 import { untilAborted } from "./abortable";
+import type { EndpointSupport } from "./endpoint-support";
 import type { KnownCluster } from "./known-cluster";
 import type { Fetch } from "./runtime";
 import type { HttpResponse, ResponseHead, Transport } from "./transport";
@@ -46,6 +47,7 @@ export interface ExchangeOptions {
   /** The origin of the web page that the client runs in, or null outside a browser. */
   readonly pageOrigin: string | null;
   readonly cluster: KnownCluster;
+  readonly support: EndpointSupport;
   readonly signal: AbortSignal;
   /** Whether the request must never be sent twice. See `RetryPolicy`. */
   readonly isOnce: boolean;
@@ -58,6 +60,7 @@ export interface ExchangeOptions {
 export class Exchange {
   /** Whether any part of the request may have been sent. */
   isSent = false;
+  hasTimedOut = false;
 
   constructor(private readonly options: ExchangeOptions) {}
 
@@ -92,6 +95,7 @@ export class Exchange {
     const sent = transport(target, { body, headers, isOnce, isRead, isUrgent, method, signal });
     this.isSent = true;
     const response = await sent.catch((thrown) => this.explain(thrown, new URL(url).origin));
+    this.options.support.recordHeader(response.headers.get("x-balsa-supports"));
     if (isNodeResponse(response, type)) return response;
     throw new UnexpectedServerError(await describeResponse(response), response.status);
   }

@@ -164,7 +164,7 @@ export class KeyCalls {
       const { detail, endpoint } = failure.facts;
       const isInvalid = isClientError(failure, "invalid_request");
       const isUnsupported = failure.code === "not_enabled" || (isInvalid && /after: /.test(detail));
-      if (endpoint !== null && isUnsupported) order.calls.recordUnordered(endpoint);
+      if (isUnsupported) order.calls.supportOf(endpoint).orderedWrites.record("refused");
       else if (failure.code !== "out_of_order" && !(isInvalid && endpoint === null)) return null;
       return order.waitToSend(turn, deadline);
     };

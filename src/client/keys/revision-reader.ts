@@ -1,5 +1,4 @@
 /** Reads any number of keys and prefixes at one revision, with as many requests as that takes. */
-import { TXN_OPERATIONS_MAX } from "../../model/limits";
 import type { PageOptions } from "../arguments/options";
 import type { Calls } from "../calls/calls";
 import type { CallOptions } from "../http/call";
@@ -81,7 +80,7 @@ export class RevisionReader {
     while (items.length < keys.length) {
       const next = (count: number) => keys.slice(items.length, items.length + count);
       const part = await this.read(
-        () => this.getCurrent(next(TXN_OPERATIONS_MAX)),
+        () => this.getCurrent(next(this.calls.supportOf().operationsMax)),
         (revision) => Promise.all(next(BATCH_OPERATIONS_MAX).map((key) => this.get(key, revision))),
       );
       items.push(...part);

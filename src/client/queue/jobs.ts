@@ -148,6 +148,8 @@ export class Adder {
   }
 
   private take(): Addition[] {
+    const { announcement, operationsMax } = this.store.client.calls.supportOf();
+    const lengthMax = Math.min(TXN_LENGTH_MAX, announcement?.requestBytesMax ?? TXN_LENGTH_MAX);
     const part: Addition[] = [];
     let operations = 0;
     let length = 0;
@@ -155,7 +157,7 @@ export class Adder {
       const writes = this.operationsOf(job);
       operations += writes.length;
       if (part.length > 0 || this.left.length > 1) length += txnBody(writes).length;
-      if (part.length > 0 && (operations > TXN_OPERATIONS_MAX || length > TXN_LENGTH_MAX)) break;
+      if (part.length > 0 && (operations > operationsMax || length > lengthMax)) break;
       part.push(job);
       this.left.pop();
     }

@@ -3,18 +3,27 @@
 import { createParser, type EventSourceMessage } from "eventsource-parser";
 import { web } from "../../base/web-globals";
 import type { Reply } from "../http/call";
-import { describeDisconnect } from "../http/error-mapping";
+import type { Evidence } from "../http/endpoint-support";
+import {
+  contextWithoutAttempt,
+  describeDisconnect,
+  errorFromException,
+  errorFromReply,
+} from "../http/error-mapping";
 import { type Exchange, UnexpectedServerError } from "../http/exchange";
 import { readErrorBody } from "../http/requests";
 import type { ClientRuntime } from "../http/runtime";
 import type { HttpResponse } from "../http/transport";
+import { isObject } from "../model/checks";
 import { LOCK_TRY_MS, STREAM_IDLE_MS_MAX } from "../model/limits";
 import type { Slot, Subscription } from "./subscription";
 
 export const EVENT_STREAM = "text/event-stream";
 
-/** Responses of an older node or a proxy after which subscriptions use their own routes. */
+/** Responses of a node after which subscriptions use their own routes. */
 const UNSUPPORTED_STATUSES = [400, 404, 405, 413, 501];
+/** A proxy's own response has the same effect, unless it reports an outage. */
+const PROXY_REFUSAL_STATUS_MAX = 501;
 /** A connection is replaced when it has received this much for subscriptions that have left. */
 const WASTED_LENGTH_MAX = 256 * 1024;
 /** It is also replaced when those that have left outnumber the others by this many. */
@@ -23,13 +32,13 @@ const ABANDONED_MAX = 16;
 export interface ConnectionOptions {
   readonly endpoint: string;
   readonly runtime: ClientRuntime;
-  /** The exchange of any subscription. The connection uses a copy with its own signal. */
+  /** The exchange of the newest subscription. The connection uses a copy with its own signal. */
   readonly exchange: Exchange;
   /** The cluster ID that the request names. */
   readonly clusterId: string | null;
   /** Called whenever connections could be opened or merged that could not before. */
   readonly onChanged: () => void;
-  readonly onUnsupported: () => void;
+  readonly onEvidence: (evidence: Evidence) => void;
 }
 
 interface Member extends Slot {
@@ -101,17 +110,18 @@ export class Connection {
     const { endpoint } = this.options;
     const exchange = this.options.exchange.withSignal(this.aborter.signal);
     const headers = { accept: EVENT_STREAM, "content-type": "application/json" };
-    let hasResponded = false;
     this.restartIdleTimer();
     try {
       const init = { method: "POST", headers, body };
       const response = await exchange.send(`${endpoint}/v1/streams`, init, EVENT_STREAM);
-      hasResponded = true;
       if (response.ok) await this.read(response);
       else this.refuse({ data: null, error: await readErrorBody(response), response });
     } catch (thrown) {
-      if (!hasResponded && (await this.isRouteMissing(thrown, exchange))) this.fallBack();
-      else this.close(describeDisconnect(thrown), { thrown });
+      const isProxy = thrown instanceof UnexpectedServerError;
+      if (isProxy && thrown.status <= PROXY_REFUSAL_STATUS_MAX) return this.fallBack();
+      const { code } = errorFromException(thrown, contextWithoutAttempt(endpoint));
+      if (code === "no_answer") this.options.onEvidence("broken");
+      this.close(describeDisconnect(thrown), { thrown });
     }
   }
 
@@ -126,6 +136,8 @@ export class Connection {
     const reader = response.body?.getReader();
     for (let chunk = await reader?.read(); chunk?.done === false; chunk = await reader?.read()) {
       if (this.isClosed) return;
+      // A proxy that buffers the body may still pass the headers on.
+      this.options.onEvidence("works");
       this.restartIdleTimer();
       // Consumers have had a chance to read the previous chunk by now.
       for (const subscription of this.served) subscription.pauseIfSlow();
@@ -188,30 +200,22 @@ export class Connection {
 
   private refuse(reply: Reply): void {
     const { error, response } = reply;
-    const { clusterId } = this.options;
+    const { clusterId, endpoint } = this.options;
+    const isRefusedByProxy =
+      response.status <= PROXY_REFUSAL_STATUS_MAX &&
+      errorFromReply(reply, isObject, contextWithoutAttempt(endpoint))?.code ===
+        "unexpected_answer";
     const reported = response.headers.get("x-balsa-cluster");
     const reason = `the stream was refused with status ${response.status}`;
     if (clusterId !== null && reported !== null && reported !== clusterId) {
       // The first subscription reports the new cluster. The others must try again, not fail.
       this.close(reason, { reply: { ...reply, error: { ...Object(error), retryable: true } } });
-    } else if (UNSUPPORTED_STATUSES.includes(response.status)) this.fallBack();
+    } else if (isRefusedByProxy || UNSUPPORTED_STATUSES.includes(response.status)) this.fallBack();
     else this.close(reason, { reply });
   }
 
-  private async isRouteMissing(thrown: unknown, exchange: Exchange): Promise<boolean> {
-    const { endpoint, runtime } = this.options;
-    if (thrown instanceof UnexpectedServerError) return thrown.status <= 501;
-    if (this.isClosed || !runtime.pageOrigin || runtime.pageOrigin === endpoint) return false;
-    // An older node rejects the CORS preflight, which a browser reports like a network failure.
-    const probe = exchange.send(`${endpoint}/livez`, {}).then((response) => response.text());
-    return probe.then(
-      () => true,
-      () => false,
-    );
-  }
-
   private fallBack(): void {
-    this.options.onUnsupported();
+    this.options.onEvidence("refused");
     this.close("the endpoint does not support shared streams", { reply: null });
   }
 
@@ -236,6 +240,7 @@ export class Connection {
   private shutDown(): void {
     if (this.isClosed) return;
     this.isClosed = true;
+    this.options.onEvidence(this.options.exchange.hasTimedOut ? "timedOut" : "none");
     this.cancelIdleTimer();
     this.aborter.abort();
     this.options.onChanged();
@@ -245,6 +250,7 @@ export class Connection {
     this.cancelIdleTimer();
     this.cancelIdleTimer = this.options.runtime.after(this.idleMs, () => {
       const reason = `no data was received for ${this.idleMs / 1_000} s`;
+      this.options.onEvidence("timedOut");
       this.close(reason, { thrown: new Error(reason) });
     });
   }

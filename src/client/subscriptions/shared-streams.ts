@@ -10,11 +10,10 @@
 
 import { utf8Length } from "../../base/bytes";
 import { SUBSCRIPTIONS_BYTES_MAX, SUBSCRIPTIONS_MAX } from "../../model/limits";
+import type { Attempts } from "../http/attempts";
 import type { Attempt, Reply } from "../http/call";
-import type { EndpointSupport, FeatureSupport } from "../http/endpoint-support";
 import type { Exchange } from "../http/exchange";
-import type { KnownCluster } from "../http/known-cluster";
-import { type ClientRuntime, defaultRuntime } from "../http/runtime";
+import { defaultRuntime } from "../http/runtime";
 import { onAbort } from "../http/signals";
 import { Connection } from "./connection";
 import { StartQueue } from "./start-queue";
@@ -47,11 +46,8 @@ export class LongRequests {
   /** The signal of the request that uses its own route. That request is over once it aborts. */
   private dedicated: AbortSignal | null = null;
 
-  constructor(
-    private readonly runtime: ClientRuntime,
-    private readonly cluster: KnownCluster,
-    private readonly support: EndpointSupport,
-  ) {
+  constructor(private readonly attempts: Attempts) {
+    const { runtime } = attempts;
     // A client with its own timers belongs to a simulated process.
     const isInProcess = runtime.after === defaultRuntime.after && !runtime.isRequestScoped;
     this.lockWatches = isInProcess ? lockWatchesOfProcess : { count: 0 };
@@ -85,10 +81,7 @@ export class LongRequests {
   /** Returns null if the endpoint does not support shared streams, or the topic is too large. */
   subscribe(attempt: Attempt, topic: Topic): Promise<Reply | null> {
     const { endpoint } = attempt;
-    const { cluster, runtime, support } = this;
-    const streams =
-      this.byEndpoint.get(endpoint) ??
-      new SharedStreams(endpoint, runtime, cluster, support.of(endpoint, "sharedStreams"));
+    const streams = this.byEndpoint.get(endpoint) ?? new SharedStreams(endpoint, this.attempts);
     this.byEndpoint.set(endpoint, streams);
     return streams.subscribe(attempt, topic);
   }
@@ -105,17 +98,16 @@ class SharedStreams {
 
   constructor(
     private readonly endpoint: string,
-    private readonly runtime: ClientRuntime,
-    private readonly cluster: KnownCluster,
-    private readonly support: FeatureSupport,
+    private readonly attempts: Attempts,
   ) {
+    const { runtime } = attempts;
     this.connectionsMax = runtime.pageOrigin ? CONNECTIONS_MAX_IN_BROWSER : CONNECTIONS_MAX;
   }
 
   async subscribe({ exchange, timeout }: Attempt, topic: Topic): Promise<Reply | null> {
-    const { endpoint, runtime } = this;
+    const { attempts, endpoint } = this;
     const bytes = utf8Length(topic.members()) + EXTRA_BYTES;
-    if (bytes > FULL_BYTES || this.support.isMissing) return null;
+    if (bytes > FULL_BYTES || attempts.supportOf(endpoint).sharedStreams.isMissing) return null;
     const { signal } = exchange;
     this.exchange = exchange;
     exchange.isSent = true;
@@ -128,7 +120,7 @@ class SharedStreams {
           stopListening();
         },
       });
-      const stopListening = onAbort(runtime, signal, () => subscription.close());
+      const stopListening = onAbort(attempts.runtime, signal, () => subscription.close());
       this.enqueue(subscription);
     });
   }
@@ -145,7 +137,7 @@ class SharedStreams {
     const hasWork = this.waiting.size > 0 || this.connections.some((one) => one.isWasteful);
     if (!hasWork) return;
     this.isPlanScheduled = true;
-    this.runtime.after(0, () => {
+    this.attempts.runtime.after(0, () => {
       this.isPlanScheduled = false;
       while (this.openNext());
     });
@@ -153,7 +145,8 @@ class SharedStreams {
 
   /** Opens a connection if one is needed and allowed. Returns whether it did. */
   private openNext(): boolean {
-    const { cluster, endpoint, exchange, runtime } = this;
+    const { attempts, endpoint, exchange } = this;
+    const { cluster, runtime } = attempts;
     const open = this.connections.filter(({ isClosed, size }) => !isClosed && size > 0);
     const added: Subscription[] = [];
     let bytes = 0;
@@ -171,9 +164,9 @@ class SharedStreams {
       for (const subscription of moved) subscription.leaveSlots();
     }
     const onChanged = () => this.onChanged();
-    const onUnsupported = () => this.support.record(false);
+    const onEvidence = attempts.supportOf(endpoint).sharedStreams.observeRequest();
     const connection = new Connection(
-      { clusterId: cluster.id, endpoint, exchange, onChanged, onUnsupported, runtime },
+      { clusterId: cluster.id, endpoint, exchange, onChanged, onEvidence, runtime },
       [...moved, ...added],
     );
     connection.cost = choice.cost;

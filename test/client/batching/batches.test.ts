@@ -301,7 +301,6 @@ describe("an endpoint without the route", () => {
     "a proxy that allows only known paths": () => page(403),
     "a proxy that limits bodies": () => page(413),
     "a gateway that responds in JSON": () => fakeResponse(405, { message: "no" }),
-    "a browser whose preflight fails": () => Promise.reject(new TypeError("Failed to fetch")),
   };
 
   for (const [name, refuse] of Object.entries(refusals)) {
@@ -320,6 +319,25 @@ describe("an endpoint without the route", () => {
       expect(await setTwo()).toEqual(["a POST /v1/batch"]);
     });
   }
+
+  test("gets single calls after two failed preflights in a browser", async () => {
+    const { all, client, forward, network, routes } = setUp({ endpoints: [A] });
+    network.script(A, (request) =>
+      request.url.includes("/v1/batch")
+        ? Promise.reject(new TypeError("Failed to fetch"))
+        : forward(request),
+    );
+    const setTwo = () => all([client.set("a", 1), client.set("b", 1)]);
+    const [batch, probe, set] = ["a POST /v1/batch", "a GET /livez", "a POST /set"];
+    expect(await setTwo()).toMatchObject([{ key: "a" }, { key: "b" }]);
+    await setTwo();
+    expect(routes()).toEqual([batch, probe, batch, set, set, set, set]);
+    network.stop(BATCH_RECHECK_MS);
+    network.script(A, forward);
+    await setTwo();
+    await setTwo();
+    expect(routes()).toEqual([probe, batch, batch]);
+  });
 
   test("is not assumed after a refused connection, or one lost response", async () => {
     const { all, client, network, routes } = setUp({ endpoints: [A] });

@@ -99,7 +99,8 @@ test("one broken connection does not move a key into a URL", async () => {
   const client = createClient({ endpoints: [A], surroundings: network.surroundings });
   network.script(A, "request lost", "up");
   await network.settle(client.delete("a//b"));
-  expect(network.requests.map((line) => line.split(" ")[1])).toEqual(["POST", "POST"]);
+  const paths = network.requests.map((line) => line.replace(/.* |\?.*/g, ""));
+  expect(paths).toEqual(["/v1/batch", "/livez", "/v1/batch"]);
 });
 
 test("a value that exceeds a batch stays out of a URL too", async () => {

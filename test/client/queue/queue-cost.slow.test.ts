@@ -1,6 +1,6 @@
 /** What a queue's workers request from the cluster. */
 import { expect, test } from "bun:test";
-import { atLevel5, startStage } from "./queue-stage";
+import { atLevel5, startStage, unannounced } from "./queue-stage";
 
 test("an idle worker sends nothing but renewals, even while a delayed job waits", () => {
   using stage = startStage();
@@ -77,7 +77,9 @@ test("a worker starts to use move when the level rises", () => {
   using stage = startStage();
   const { add, cluster, requests, settle, spawn } = stage;
   let isRaised = false;
-  const { host, queue } = spawn({ intercept: (...sent) => (isRaised ? null : atLevel5(...sent)) });
+  const { host, queue } = spawn({
+    intercept: (...sent) => (isRaised ? unannounced : atLevel5)(...sent),
+  });
   const claimsByMove = () => requests.filter((body) => body.includes('"lookup"')).length;
   add(20);
   settle(queue.work(() => host.sleep(1000)));

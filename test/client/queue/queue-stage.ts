@@ -27,9 +27,16 @@ export function refusal(code: string, status: number): Promise<Response> {
   return Promise.resolve(Response.json(problem, { status }));
 }
 
-/** Responds to `move` as a cluster at level 5 does. */
-export const atLevel5: Intercept = (body) =>
-  body.includes('"move"') ? refusal("not_enabled", 503) : null;
+/** Responds as a node of 0.4.0 does, which announces nothing. */
+export const unannounced: Intercept = async (_, send) => {
+  const response = await send();
+  response.headers.delete("x-balsa-supports");
+  return response;
+};
+
+/** Responds as such a node does at level 5. */
+export const atLevel5: Intercept = (body, ...rest) =>
+  body.includes('"move"') ? refusal("not_enabled", 503) : unannounced(body, ...rest);
 
 export function startStage(requestLimits?: RequestLimits, limits: Partial<NodeLimits> = {}) {
   const timing = { electionTimeoutMs: 1500, heartbeatIntervalMs: 500 };

@@ -200,6 +200,7 @@ describe("watches", () => {
   test.each([
     ["an older node", null, () => Response.json({}, { status: 404 })],
     ["a proxy", null, () => new Response("<p>No</p>", html)],
+    ["a gateway", null, () => Response.json({ message: "no" }, { status: 403 })],
     ["a failed CORS preflight", "http://page", () => Promise.reject(new TypeError("failed"))],
   ])("use their own route after %s refuses to share", async (_, pageOrigin, refuse) => {
     const intercept = (url) => (url.endsWith("/v1/streams") ? refuse() : undefined);

@@ -113,7 +113,7 @@ export function allowOrigin(response: Response, origin: string): Response {
   response.headers.set(
     "Access-Control-Expose-Headers",
     "ETag, Location, Retry-After, X-Balsa-Cluster, X-Balsa-Node, X-Balsa-Leader, " +
-      "X-Balsa-Term, X-Balsa-Revision, X-Balsa-Staleness-Ms",
+      "X-Balsa-Term, X-Balsa-Revision, X-Balsa-Staleness-Ms, X-Balsa-Supports",
   );
   return response;
 }

@@ -1,9 +1,11 @@
 /** Builds all responses, so that they carry the same headers. */
 
+import { formatAnnouncement } from "../../../model/announcement";
 import { isProvisional } from "../../../model/cluster-id";
 import type { NodeSummary } from "../../../model/cluster-status";
 import type { RequestError } from "../../../model/errors";
 import type { Consistency, ReadContext } from "../../../model/request";
+import type { RequestLimits } from "../../../model/request-limits";
 import type { Revision } from "../../../model/types";
 import { challengeFor } from "../../service/auth/challenge";
 import type { PublicNodeState } from "../../service/service";
@@ -36,8 +38,12 @@ export class Replies {
   /** The cluster ID, term and leader that `common` currently contains. */
   private inHeaders: NodeSummary | null = null;
   private isClusterFinal = false;
+  private announcedLevel: number | null = null;
 
-  constructor(private readonly node: PublicNodeState) {}
+  constructor(
+    private readonly node: PublicNodeState,
+    private readonly limits: RequestLimits,
+  ) {}
 
   /** Appends a newline, so that the output of `curl` is readable in a terminal. */
   json(text: string, facts: ReplyMetadata = JSON_PARTS): Response {
@@ -66,7 +72,12 @@ export class Replies {
     const isSameLeader = vitals.term === inHeaders?.term && vitals.leaderId === inHeaders.leaderId;
     if (!isSameLeader || vitals.clusterId !== inHeaders.clusterId || !this.isClusterFinal)
       this.updateLeadershipHeaders(vitals);
-    if (this.node.status.leaving) this.common.set("Connection", "close");
+    const { leaving, level } = this.node.status;
+    if (level !== this.announcedLevel) {
+      this.announcedLevel = level;
+      this.common.set("X-Balsa-Supports", formatAnnouncement(level, this.limits));
+    }
+    if (leaving) this.common.set("Connection", "close");
     this.common.set("Content-Type", type);
     this.common.set("X-Balsa-Revision", `${revision ?? vitals.revision}`);
     const response = new Response(body, { status: status ?? 200, headers: this.common });

@@ -100,6 +100,7 @@ describe("Origin", () => {
         expect(response.headers.get("access-control-allow-origin")).toBe(origin);
         expect(response.headers.get("vary")).toBe("Origin");
         expect(response.headers.get("access-control-expose-headers")).toContain("X-Balsa-Leader");
+        expect(response.headers.get("access-control-expose-headers")).toContain("X-Balsa-Supports");
       }
     });
   }
