@@ -16,7 +16,7 @@ const NO_FILES = ":4\n";
 const TAKE_KEY = /^(set|put|history|(get|delete|del|rm|list|ls|watch)( --prefix)?)$/;
 const TAKE_FILE = ["txn", "backup", "restore"];
 const TAKE_LEASE = /^(lease (keep|revoke|show)|set .+ --lease)$/;
-const TAKE_QUEUE = /^queue (list|show|dead|retry|remove)$/;
+const TAKE_QUEUE = /^queue (add|list|show|dead|retry|remove)$/;
 const TAKE_DEAD_LETTER = /^queue (?:retry|remove) ([^-]\S*)/;
 const TAKE_NODE = /^(transfer|members (promote|move|remove)|dev (kill|start|isolate))$/;
 

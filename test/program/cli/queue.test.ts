@@ -101,6 +101,52 @@ describe("listing and showing queues", () => {
   });
 });
 
+describe("adding a job", () => {
+  test("stores text, JSON and bytes, and prints the ID", async () => {
+    const { cli, client, network } = await setUp();
+    const input = new Uint8Array([0, 255]);
+    for (const [args, value] of [
+      [["1"], "1"],
+      [['{"a":1}', "--as", "json", "--delay", "0s"], { a: 1 }],
+      [["-", "--as", "bytes"], input],
+    ] as const) {
+      const { out } = await cli.run(["queue", "add", "shop/q", ...args], { input });
+      const job = await network.settle(client.namespace("shop/").queue("q").get(out.trim()));
+      expect(job).toMatchObject({ state: "ready", value });
+    }
+  });
+
+  test("takes an ID and a delay, and rejects bad input", async () => {
+    const { cli } = await setUp();
+    const args = ["queue", "add", "q", "x", "--id", "a", "--delay", "1h"];
+    for (const added of [true, false]) {
+      expect(await cli.json(args)).toMatchObject({ code: 0, out: { id: "a", added } });
+    }
+    expect((await cli.run(args)).err).toContain("already has the job a");
+    for (const bad of [
+      ["q"],
+      ["", "x"],
+      ["q", "{", "--as", "json"],
+      ["q", "x", "--id", ""],
+      ["q", "x", "--delay", "soon"],
+    ]) {
+      expect((await cli.run(["queue", "add", ...bad])).code).toBe(2);
+    }
+    expect((await cli.json(["queue", "show", "q"])).out).toMatchObject({ ready: 0, delayed: 1 });
+  });
+
+  test("names the ID with which to retry after an unknown outcome", async () => {
+    const { cli, network } = await setUp();
+    const args = ["queue", "add", "q", "x", "--endpoints", "a:1"];
+    network.script("http://a:1", "answer lost");
+    const { code, err } = await cli.run(args);
+    expect([code, err.includes("--idempotency-key")]).toEqual([4, false]);
+    network.script("http://a:1", "up");
+    const [, id] = /--id ([^;]+)/.exec(err);
+    expect((await cli.json([...args, "--id", id])).out).toEqual({ id, added: false });
+  });
+});
+
 describe("the search for queues", () => {
   const fill = async (cli: TestCli, count: number, keyOf: (index: number) => string) => {
     for (let from = 0; from < count; from += 1_000) {
@@ -181,5 +227,6 @@ test("completion offers queues and dead letters, but none that a shell would exp
   const complete = async (...words: string[]) =>
     (await cli.run(["complete", "--", "queue", ...words])).out;
   expect(await complete("show", "m")).toBe("mail\n:4\n");
+  expect(await complete("add", "m")).toBe("mail\n:4\n");
   expect(await complete("retry", "mail", "")).toBe("a\n:4\n");
 });

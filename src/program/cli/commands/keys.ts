@@ -93,6 +93,9 @@ export const idempotencyKey = () =>
     "retry an earlier write with this key; it is applied at most once",
   );
 
+export const valueKind = () =>
+  new Option("--as <kind>", "type of the value").choices(VALUE_KINDS).default("text");
+
 const conflictCode = () =>
   new Option(
     "--conflict-code <code>",
@@ -131,7 +134,7 @@ function addSet(program: CommandUnknownOpts, run: Run): void {
     .description("set a key")
     .argument("<key>")
     .argument("<value>", "the value, or - to read it from standard input")
-    .addOption(new Option("--as <kind>", "type of the value").choices(VALUE_KINDS).default("text"))
+    .addOption(valueKind())
     .option("--ttl <duration>", "delete the key after this time", readDuration)
     .option("--keep-ttl", "keep the key's expiry time; --ttl then applies only to a new key")
     .option("--lease <lease>", "attach the key to this lease")
@@ -162,7 +165,8 @@ function addSet(program: CommandUnknownOpts, run: Run): void {
   ]);
 }
 
-async function readValueArgument(
+/** Parses a value, or standard input if it is `-`. */
+export async function readValueArgument(
   value: string,
   kind: string,
   readInput: () => Promise<Uint8Array<ArrayBuffer>>,

@@ -1,7 +1,13 @@
-/** The `queue` command, which shows job queues and resolves their dead letters. */
+/** The `queue` command, which shows job queues, adds jobs and resolves dead letters. */
 import type { CommandUnknownOpts } from "@commander-js/extra-typings";
 import { escapeControlsInLines } from "../../../base/control-characters";
-import type { DeadLetter } from "../../../client/index";
+import {
+  BalsaError,
+  type DeadLetter,
+  isClientError,
+  type JobOptions,
+  type NewValue,
+} from "../../../client/index";
 import { findQueues } from "../../../client/overview/find-queues";
 import {
   describeFailure,
@@ -11,13 +17,14 @@ import {
   readQueueStatuses,
   type WorkerStatus,
 } from "../../../client/overview/queue-status";
-import { readPositive } from "../arguments";
+import { readPositive, readWait } from "../arguments";
 import { type Context, printResult, type Run } from "../context";
 import { withExamples } from "../examples";
 import { EXIT, UsageError } from "../exit-codes";
 import { escapeControls, formatTtl } from "../format";
 import { type Column, renderTable } from "../table";
 import { formatValueCell } from "../values";
+import { readValueArgument, valueKind } from "./keys";
 
 const DEAD_LETTERS_DEFAULT = 100;
 /** How many dead letters are retried or removed at a time. */
@@ -33,11 +40,12 @@ type Action = keyof typeof ACTIONS;
 export function addQueue(program: CommandUnknownOpts, run: Run): void {
   const queue = program
     .command("queue")
-    .description("list job queues; subcommands show one and resolve its dead letters")
+    .description("list job queues; subcommands show one, add jobs and resolve dead letters")
     .action(() => run((context) => list(context, "", false)));
   withExamples(queue, [
     "balsa queue",
     "balsa queue show mail",
+    "balsa queue add mail ann@example.com",
     "balsa queue dead mail",
     "balsa queue retry mail --all",
   ]);
@@ -52,6 +60,7 @@ export function addQueue(program: CommandUnknownOpts, run: Run): void {
     .description("show a queue's counts, its workers and the age of its oldest job")
     .argument("<name>")
     .action((name) => run((context) => show(context, name)));
+  addJobCommand(queue, run);
   queue
     .command("dead")
     .description("list a queue's dead letters")
@@ -74,6 +83,43 @@ export function addQueue(program: CommandUnknownOpts, run: Run): void {
         return run((context) => resolve(context, action, name, all ? null : ids));
       });
   }
+}
+
+function addJobCommand(queue: CommandUnknownOpts, run: Run): void {
+  const command = queue
+    .command("add")
+    .description("add a job and print its ID")
+    .argument("<name>")
+    .argument("<value>", "the value, or - to read it from standard input")
+    .addOption(valueKind())
+    .option("--id <id>", "add nothing if the queue has a job with this ID (default: random)")
+    .option("--delay <duration>", "do not start the job before this time has passed", readWait)
+    .action((name, text, { as, delay: delayMs, id }) =>
+      run(async (context) => {
+        const value = await readValueArgument(text, as, context.terminal.readInput);
+        return add(context, name, value, { delayMs, id });
+      }),
+    );
+  withExamples(command, [
+    'balsa queue add mail \'{"to":"ann"}\' --as json',
+    "balsa queue add reminders ann --id remind-ann --delay 1h",
+    "balsa queue add thumbnails - --as bytes < logo.png",
+  ]);
+}
+
+async function add(context: Context, name: string, value: NewValue, options: JobOptions) {
+  const { client, signal } = context;
+  const queue = client.queue<NewValue>(name);
+  const id = options.id ?? queue.store.client.calls.runtime.drawIdempotencyKey();
+  const result = await queue.add(value, { ...options, id, signal }).catch((error: unknown) => {
+    if (!isClientError(error) || error.facts.outcome !== "unknown") throw error;
+    // This command is repeated with the job's ID, and not with an idempotency key.
+    const { idempotencyKey: _, ...facts } = error.facts;
+    const detail = `${facts.detail}; to retry, repeat the command with --id ${id}`;
+    throw new BalsaError(error.code, { ...facts, detail });
+  });
+  if (!result.added) printNote(context, `nothing was added: ${name} already has the job ${id}`);
+  return printResult(context, result, () => `${escapeControls(id)}\n`);
 }
 
 /** Prints a remark to standard error. JSON output has a field for it instead. */
