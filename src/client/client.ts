@@ -10,6 +10,7 @@ import { Members } from "./admin/members";
 import type { ClientOptions, LogOptions, SchemaOption } from "./arguments/options";
 import { validatedItem, validatedItems } from "./arguments/schema";
 import { type Calls, createCalls } from "./calls/calls";
+import { PerRequest } from "./calls/per-request";
 import { reopenDelayMs, retryUntilAborted } from "./calls/retry-loop";
 import { Sessions } from "./calls/sessions";
 import { traceCalls } from "./calls/tracing";
@@ -116,6 +117,7 @@ export class Client extends Namespace {
         return { ...response, results: response.results && decodeResults(response.results) };
       },
       lease: (bounds) => this.grant(bounds, { outlastsOutages: false }),
+      searchScope: new PerRequest(calls.runtime, () => ({})),
       sequence: 0,
     };
     super({ calls, keyCalls, queueClient, sessions }, new Scope());

@@ -64,7 +64,7 @@ export class RevisionReader {
     private readonly calls: Calls,
     options: RevisionOptions,
     /** Returns the options of the next request. By default, all requests share the timeout. */
-    private readonly bounds: () => CallOptions = calls.sharedBounds(options),
+    readonly bounds: () => CallOptions = calls.sharedBounds(options),
   ) {
     this.revision = options.revision;
   }

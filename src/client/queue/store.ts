@@ -22,6 +22,7 @@
 import { utf8Length } from "../../base/bytes";
 import type { PageOptions } from "../arguments/options";
 import type { Calls } from "../calls/calls";
+import type { PerRequest } from "../calls/per-request";
 import type { Lease } from "../coordination/renewed-lease";
 import type { CallOptions } from "../http/call";
 import type { KeyCalls } from "../keys/key-calls";
@@ -42,6 +43,8 @@ export interface QueueClient {
   readonly get: (key: string, options: CallOptions) => Promise<KeyValue | null>;
   readonly txn: (txn: Txn, options: CallOptions) => Promise<TxnAnswer>;
   readonly lease: (options: LeaseOptions) => Promise<Lease>;
+  /** Identifies the calls that may share a search. */
+  readonly searchScope: PerRequest<object>;
   /** Orders the jobs that this client adds within one millisecond. */
   sequence: number;
 }

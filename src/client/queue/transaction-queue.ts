@@ -19,7 +19,8 @@ import {
   jobSettings,
   type RescheduleOptions,
 } from "./options";
-import { type FoundState, StateSearch } from "./search";
+import type { FoundState } from "./search";
+import { findState } from "./shared-search";
 import { isStateOf, type QueueStore } from "./store";
 
 /**
@@ -128,7 +129,7 @@ export class TransactionQueue<Value = StoredValue> {
   private async find(id: string, job: KeyValue): Promise<FoundState | null> {
     const { state, store } = this;
     const found = await state.peek([keyAccess(job.key)], (reader) =>
-      new StateSearch(store, reader).find(id, job),
+      findState(store, reader, id, job),
     );
     if (found !== null) state.expect(found.item);
     return found;
