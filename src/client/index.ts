@@ -110,12 +110,15 @@ export type { Namespace } from "./namespace";
 export type { ConflictOptions } from "./order/conflicts";
 export type { ErrorSummary, Failure } from "./queue/dead-letter";
 export type {
+  ActiveJob,
+  ActiveJobHandler,
   AddOptions,
   AddResult,
   Job,
   JobHandler,
   JobOptions,
   NewJob,
+  PostponeOptions,
   RescheduleOptions,
   WorkerOptions,
 } from "./queue/options";

@@ -13,7 +13,7 @@ interface EventOf<Source extends string, Type extends string> {
 }
 
 /** The types of events about one job. */
-export type JobEventType = "started" | "completed" | "failed" | "dead" | "abandoned";
+export type JobEventType = "started" | "completed" | "postponed" | "failed" | "dead" | "abandoned";
 
 /** An event of background work. `retrying` means that a request failed and the work continues. */
 export type ClientEvent =

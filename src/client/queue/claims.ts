@@ -52,6 +52,8 @@ export interface Claim extends Entry {
 export type Disposition =
   | { readonly type: "completed" }
   | { readonly type: "failed"; readonly delayMs: number; readonly isSuspect: boolean }
+  /** The job waits again, with all its attempts. */
+  | { readonly type: "postponed"; readonly delayMs: number }
   | { readonly type: "dead"; readonly cause: unknown }
   /** The job returns to its position, and the attempt does not count. */
   | { readonly type: "released" }
@@ -90,7 +92,12 @@ export interface Exchanged {
 /** What the parts of an exchange count toward `--max-txn-ops`. */
 export const OPERATIONS = { ending: 2, head: 2, move: 1, conditions: 4, exchange: 2 } as const;
 
+/** How long a worker writes no hints after one has failed. Each refusal costs a session slot. */
+const HINT_PAUSE_MS = 60_000;
+
 export class ClaimStore extends QueueStore {
+  private hintsResumeAtMs = Number.NEGATIVE_INFINITY;
+
   /** Returns the first `size` ready jobs and the first `size` delayed ones. */
   async readHead(size: number, options: CallOptions): Promise<Head> {
     const { results, revision } = await this.client.txn({ then: this.listHead(size) }, options);
@@ -223,14 +230,42 @@ export class ClaimStore extends QueueStore {
     const isLoneLetter =
       rest.length === 0 && endings.length === 1 && endings[0]?.disposition.type === "dead";
     for (let lengthMax = ERROR_LENGTH_MAX; ; lengthMax >>= 1) {
-      const then = [...endings.flatMap((ending) => this.dispose(ending, lengthMax)), ...rest];
+      const writes = endings.map((ending) => this.dispose(ending, lengthMax));
+      const then = [...writes.flat(), ...rest];
       try {
-        return await this.client.txn({ if: conditions, then }, options);
+        const response = await this.client.txn({ if: conditions, then }, options);
+        if (response.succeeded) this.writeHints(endings, writes, options);
+        return response;
       } catch (error) {
         // A low `--max-request-bytes` or a full quota must not leave the job active forever.
         const isTooLong = isClientError(error, "too_large") || isClientError(error, "out_of_space");
         if (!isLoneLetter || !isTooLong || lengthMax === 0) throw error;
       }
+    }
+  }
+
+  /**
+   * Writes the hints of postponed jobs in the background. Within the exchange, they could get it
+   * refused, or use up the reserve that a full quota keeps for workers.
+   */
+  private writeHints(
+    endings: readonly Ending[],
+    writes: readonly (readonly Operation[])[],
+    options: CallOptions,
+  ): void {
+    const { runtime } = this.client.calls;
+    for (const [at, { claim, disposition }] of endings.entries()) {
+      const state = writes[at]?.at(-1);
+      if (disposition.type !== "postponed" || !state || !("set" in state)) continue;
+      const hint = this.hint(claim.id, state.set, disposition.delayMs);
+      if (hint === null || runtime.nowMs() < this.hintsResumeAtMs) continue;
+      const txn = { if: [{ key: state.set, exists: true }], then: [hint] };
+      const send = async () =>
+        this.client.keyCalls.send(txnOperation(txn, true), isTxnAnswer, options);
+      // A search also finds a job without a hint.
+      send().catch(() => {
+        this.hintsResumeAtMs = runtime.nowMs() + HINT_PAUSE_MS;
+      });
     }
   }
 
@@ -246,6 +281,8 @@ export class ClaimStore extends QueueStore {
         const state = stateOf(attempts, disposition.isSuspect);
         return [release, this.enqueue(id, disposition.delayMs, state)];
       }
+      case "postponed":
+        return [release, this.enqueue(id, disposition.delayMs)];
       case "released": {
         const value = stateOf(attempts - 1, claim.isSuspect);
         if (position === undefined) return [release, this.enqueue(id, 0, value)];

@@ -1,11 +1,18 @@
 /** Runs the handler of a worker, and decides what becomes of each attempt. It outlasts sessions. */
 
+import { checkFields } from "../arguments/option-checks";
+import { invalidRequestError } from "../http/error-mapping";
 import type { ClientRuntime } from "../http/runtime";
 import { withFullKey } from "../keys/scope";
 import { type Emit, type JobEventType, messageOf } from "../model/events";
 import type { StoredValue } from "../model/values";
 import type { Claim, ClaimStore, Disposition } from "./claims";
-import type { JobHandler, WorkerSettings } from "./options";
+import {
+  type ActiveJobHandler,
+  checkedDelay,
+  type PostponeOptions,
+  type WorkerSettings,
+} from "./options";
 
 /** How an attempt has ended. */
 export interface Outcome {
@@ -22,7 +29,7 @@ export class JobRunner {
 
   constructor(
     private readonly store: ClaimStore,
-    private readonly handler: JobHandler<StoredValue>,
+    private readonly handler: ActiveJobHandler<StoredValue>,
     readonly settings: WorkerSettings,
     private readonly emit: Emit,
   ) {
@@ -35,10 +42,20 @@ export class JobRunner {
     this.running.add(claim);
     this.report("started", claim, null);
     let outcome = COMPLETED;
+    const postpone = (options: PostponeOptions): void => {
+      if (!this.running.has(claim)) {
+        throw invalidRequestError(`the handler of job ${id} has ended; call postpone before that`);
+      }
+      checkFields("the argument of postpone({ delayMs })", options, ["delayMs"]);
+      const delayMs = checkedDelay("delayMs", options.delayMs);
+      outcome = { disposition: { type: "postponed", delayMs }, failed: null };
+    };
     try {
       const conditions = this.store.conditionsOf(claim).map(withFullKey);
       const value = claim.job?.value ?? null;
-      await this.handler({ id, value, attempt, token, claim: conditions }, signal);
+      const job = { id, value, attempt, token, claim: conditions, postpone };
+      // A handler may store its job or send it to a thread, and neither can copy a function.
+      await this.handler(Object.defineProperty(job, "postpone", { enumerable: false }), signal);
     } catch (error) {
       outcome = this.afterFailure(claim, error);
     }

@@ -66,6 +66,27 @@ export interface Job<Value> {
 /** Runs a job, which fails if this throws. `signal` aborts when the claim is lost or released. */
 export type JobHandler<Value> = (job: Job<Value>, signal: AbortSignal) => unknown;
 
+export interface PostponeOptions {
+  /** The delay, which starts when the handler has returned. With 0, the job is ready at once. */
+  readonly delayMs: number;
+}
+
+/** The job that a worker passes to its handler. */
+export interface ActiveJob<Value> extends Job<Value> {
+  /**
+   * Keeps the job when the handler returns, and runs it again after a delay, as attempt 1. If the
+   * handler throws afterwards, the attempt fails as usual.
+   *
+   * @example
+   * const worker = await client.queue("polls").work((job) => job.postpone({ delayMs: 60_000 }));
+   * await worker.close();
+   */
+  postpone(options: PostponeOptions): void;
+}
+
+/** A `JobHandler` that can postpone its job. */
+export type ActiveJobHandler<Value> = (job: ActiveJob<Value>, signal: AbortSignal) => unknown;
+
 /** The options of a worker, with the defaults filled in. */
 export interface WorkerSettings {
   readonly concurrency: number;

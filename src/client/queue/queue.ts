@@ -7,17 +7,17 @@ import { traceCalls } from "../calls/tracing";
 import type { CallOptions } from "../http/call";
 import { invalidRequestError } from "../http/error-mapping";
 import { RevisionReader } from "../keys/revision-reader";
-import { isClientError } from "../model/errors";
+import { BalsaError, isClientError } from "../model/errors";
 import type { Storable, StoredValue } from "../model/values";
 import { prefixAccess } from "../order/lines";
 import { ClaimStore } from "./claims";
 import { type Failure, parseFailure } from "./dead-letter";
 import { addJobs, type CheckedJob } from "./jobs";
 import {
+  type ActiveJobHandler,
   type AddOptions,
   type AddResult,
   checkedQueueName,
-  type JobHandler,
   jobSettings,
   type NewJob,
   type RescheduleOptions,
@@ -163,7 +163,7 @@ export class Queue<Value = StoredValue, Input = Value> {
   async reschedule(id: string, options: RescheduleOptions & CallOptions): Promise<boolean> {
     this.store.client.calls.checkOptions("queue.reschedule", options);
     const { delayMs } = options;
-    return this.transact(options, (queue) => queue.reschedule(id, { delayMs }));
+    return this.transact(options, (queue) => queue.reschedule(id, { delayMs }).catch(notApplied));
   }
 
   /**
@@ -175,7 +175,7 @@ export class Queue<Value = StoredValue, Input = Value> {
    */
   async cancel(id: string, options: CallOptions = {}): Promise<boolean> {
     this.store.client.calls.checkOptions("queue.job", options);
-    return this.transact(options, (queue) => queue.cancel(id));
+    return this.transact(options, (queue) => queue.cancel(id).catch(notApplied));
   }
 
   /**
@@ -188,15 +188,15 @@ export class Queue<Value = StoredValue, Input = Value> {
    * });
    * await worker.close();
    */
-  async work(handler: JobHandler<Value>, options: WorkerOptions = {}): Promise<QueueWorker> {
+  async work(handler: ActiveJobHandler<Value>, options: WorkerOptions = {}): Promise<QueueWorker> {
     if (typeof handler !== "function") {
       throw invalidRequestError("the first argument must be a function: work(handler, options)");
     }
     this.store.client.calls.checkOptions("queue.work", options);
     const { schema, store } = this;
-    const validating: JobHandler<StoredValue> = async (job, signal) => {
+    const validating: ActiveJobHandler<StoredValue> = async (job, signal) => {
       const value = await validated(store.key("jobs", job.id), job.value, schema);
-      return handler({ ...job, value }, signal);
+      return handler(Object.assign(job, { value }), signal);
     };
     return new QueueWorker(new ClaimStore(store.client, store.name), validating, options).start(
       options,
@@ -288,6 +288,12 @@ export class DeadLetters {
 
   private async resolve(id: string, action: "retry" | "remove", options: CallOptions) {
     this.store.client.calls.checkOptions("deadLetters", options);
-    return this.transact(options, (queue) => queue.resolveDead(id, action));
+    return this.transact(options, (queue) => queue.resolveDead(id, action).catch(notApplied));
   }
+}
+
+/** A read has no outcome, but a change whose read fails has not sent its commit. */
+function notApplied(error: unknown): never {
+  if (!isClientError(error) || error.facts.outcome !== null) throw error;
+  throw new BalsaError(error.code, { ...error.facts, outcome: "not_applied" });
 }

@@ -10,7 +10,7 @@ import type { StoredValue } from "../model/values";
 import type { ClaimStore } from "./claims";
 import { Dispatcher } from "./dispatcher";
 import { JobRunner } from "./job-runner";
-import { checkedDelay, type JobHandler, type WorkerOptions, workerSettings } from "./options";
+import { type ActiveJobHandler, checkedDelay, type WorkerOptions, workerSettings } from "./options";
 import { retry, WorkerSession } from "./worker-session";
 
 /** How long `close` waits for the cluster to take back jobs, before it leaves that to the lease. */
@@ -31,7 +31,7 @@ export class QueueWorker {
   /** @internal */
   constructor(
     private readonly store: ClaimStore,
-    handler: JobHandler<StoredValue>,
+    handler: ActiveJobHandler<StoredValue>,
     private readonly options: WorkerOptions,
   ) {
     this.calls = store.client.calls;

@@ -15,7 +15,9 @@ export interface Attempt {
   readonly id: string;
   readonly worker: string;
   readonly number: number;
-  handler: "not started" | "running" | "succeeded" | "failed" | "aborted";
+  handler: "not started" | "running" | "succeeded" | "postponed" | "failed" | "aborted";
+  /** The wall time until which the handler has postponed the job. */
+  dueAtMs?: number;
   /** Whether its worker was closed while the handler ran, and may therefore release it. */
   isInterrupted?: boolean;
 }
@@ -24,14 +26,17 @@ interface Job {
   /** The key of its state without the queue's name, or null once it is completed or deleted. */
   state: string | null;
   readonly attempts: Map<number, Attempt>;
-  /** How many of its claims were released, and do not count. */
-  releases: number;
+  /** How many of its claims do not count, because of a release or a postponement. */
+  uncounted: number;
+  /** The end of its last postponement. */
+  dueAtMs?: number;
 }
 
 const SPANS = [spanOfPrefix(textToKey(`${QUEUE}/`))];
 const folderOf = (key: string | null | undefined) => key?.split("/")[0];
 
 export class QueueModel {
+  postponeCount = 0;
   readonly #run: Run;
   readonly #jobs = new Map<string, Job>();
   /** The values as JSON, by key without the queue's name. */
@@ -80,12 +85,16 @@ export class QueueModel {
   }
 
   /** Returns the claim under which a handler starts. */
-  onStarted(id: string, token: number, number: number): Attempt {
+  onStarted(id: string, token: number, number: number, wallMs: number): Attempt {
     this.check();
-    const attempt = this.#jobs.get(id)?.attempts.get(token);
+    const job = this.#jobs.get(id);
+    const attempt = job?.attempts.get(token);
     if (attempt?.handler !== "not started" || attempt.number !== number) {
       this.violate(`attempt ${number} of ${id} starts without an unused claim ${token}`);
     }
+    const isLatest = attempt === [...(job?.attempts.values() ?? [])].at(-1);
+    if (isLatest && wallMs < (job?.dueAtMs ?? 0))
+      this.violate(`${id} starts while it is postponed`);
     attempt.handler = "running";
     return attempt;
   }
@@ -118,7 +127,7 @@ export class QueueModel {
   }
 
   #checkJobs(before: ReadonlySet<string>): void {
-    const keys = [...this.#keys.keys()].filter((key) => folderOf(key) !== "workers");
+    const keys = [...this.#keys.keys()].filter((key) => !/^(workers|jobs\/~due~*)\//.test(key));
     const idOf = (key: string) => key.slice(key.lastIndexOf("/") + 1);
     for (const id of new Set([...this.#jobs.keys(), ...keys.map(idOf)])) {
       const states = keys.filter((key) => idOf(key) === id && folderOf(key) !== "jobs");
@@ -127,7 +136,7 @@ export class QueueModel {
       }
       const [state = null] = states;
       const job = this.#jobs.get(id);
-      if (job === undefined) this.#jobs.set(id, { state, attempts: new Map(), releases: 0 });
+      if (job === undefined) this.#jobs.set(id, { state, attempts: new Map(), uncounted: 0 });
       else if (job.state !== state) this.#checkMove(id, job, state, before);
     }
   }
@@ -138,13 +147,14 @@ export class QueueModel {
     const worker = (to === "active" ? state?.split("/")[1] : last?.worker) ?? "";
     const isAlive = before.has(`workers/${worker}`);
     const hasFailed = from === "active" && (!isAlive || last?.handler === "failed");
-    const used = job.attempts.size - job.releases;
+    const used = job.attempts.size - job.uncounted;
     const mayRelease = last?.handler === "not started" || last?.isInterrupted;
+    const isPostponed = from === "active" && isAlive && last?.handler === "postponed";
     const isAllowed = {
-      ready: from === "active" && isAlive && mayRelease,
+      ready: isPostponed || (from === "active" && isAlive && mayRelease),
       active: (from === "ready" || from === "delayed") && isAlive,
       completed: from === "active" && isAlive && last?.handler === "succeeded",
-      delayed: hasFailed && used < ATTEMPTS_MAX,
+      delayed: isPostponed || (hasFailed && used < ATTEMPTS_MAX),
       dead: hasFailed && used === ATTEMPTS_MAX,
     }[to];
     if (!isAllowed) {
@@ -152,7 +162,11 @@ export class QueueModel {
       this.violate(`${id} goes from ${from} to ${to}; its last attempt is ${facts}`);
     }
     job.state = state;
-    if (to === "ready") job.releases++;
+    if (isPostponed) {
+      this.postponeCount++;
+      job.uncounted = job.attempts.size;
+      job.dueAtMs = last.dueAtMs ?? 0;
+    } else if (to === "ready") job.uncounted++;
     if (to !== "active") return;
     const number = used + 1;
     job.attempts.set(this.#revision, { id, worker, number, handler: "not started" });

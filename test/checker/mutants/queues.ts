@@ -2,7 +2,7 @@
 import { Mirror } from "../../../src/client/keys/mirror";
 import type { Operation, Txn } from "../../../src/client/keys/txn";
 import { Backlog } from "../../../src/client/queue/backlog";
-import { ClaimStore } from "../../../src/client/queue/claims";
+import { ClaimStore, type Ending } from "../../../src/client/queue/claims";
 import { ClusterLimits } from "../../../src/client/queue/cluster-limits";
 import { HeldClaims } from "../../../src/client/queue/held-claims";
 import { JobRunner } from "../../../src/client/queue/job-runner";
@@ -119,7 +119,48 @@ const constant = (owner: object, name: string, countCall: () => void, result: un
     return result;
   });
 
+/** A mutant that changes the operations which postpone a job. */
+const postponing = (
+  id: string,
+  bug: string,
+  edit: (steps: readonly Operation[], ending: Ending, store: ClaimStore) => readonly Operation[],
+): Mutant => ({
+  id,
+  bug,
+  source: "ours",
+  caughtBy: [QUEUE_SAFETY],
+  patches: (countCall) => [
+    replace<(ending: Ending, lengthMax: number) => readonly Operation[]>(
+      ClaimStore.prototype,
+      "dispose",
+      (dispose) =>
+        function (this: ClaimStore, ending, lengthMax) {
+          const steps = dispose.call(this, ending, lengthMax);
+          if (ending.disposition.type !== "postponed") return steps;
+          countCall();
+          return edit(steps, ending, this);
+        },
+    ),
+  ],
+  script: recurringJob,
+});
+const recurringJob = runningOneJob({ periodsMs: [100, 100, 0] }, 1, cutOff);
+
 export const queueMutants: readonly Mutant[] = [
+  postponing("postponed-job-keeps-claim", "A postponed job also stays active.", (steps) =>
+    steps.slice(1),
+  ),
+  postponing(
+    "postponed-job-completed",
+    "A postponed job is deleted, which ends its series.",
+    (_, { claim }, store) => [{ delete: claim.key }, { delete: store.key("jobs", claim.id) }],
+  ),
+  postponing(
+    "postponed-job-keeps-attempts",
+    "Postponing a job does not reset its attempts.",
+    (steps, { claim: { attempts } }) =>
+      steps.map((step) => ("set" in step ? { ...step, value: { attempts } } : step)),
+  ),
   {
     id: "job-completed-without-lease",
     bug: "A worker completes a job although its lease is gone.",

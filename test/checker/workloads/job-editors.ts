@@ -21,6 +21,8 @@ const CALLS = ["addMany", "addMany", "get", "get", "reschedule", "cancel", "repl
 export interface JobEditorOptions {
   /** How many calls each of the two editors makes. */
   readonly calls: number;
+  /** How many calls it makes at once each time, so that they share searches. Default: 1. */
+  readonly concurrency?: number;
   readonly pauseMs: number;
   readonly timeoutMs: number;
 }
@@ -58,15 +60,16 @@ export class JobEditors {
     return this.#hosts.size > 0;
   }
 
-  start(first: SimulatedNode, { calls, pauseMs, timeoutMs }: JobEditorOptions): void {
+  start(first: SimulatedNode, options: JobEditorOptions): void {
+    const { calls, concurrency = 1, pauseMs, timeoutMs } = options;
     const { programs } = this.#run;
     const worker = programs.start("runner", async (host) => {
       const handler = async () => {
         await host.sleep(host.random.exponential(pauseMs));
         if (host.random.chance(0.5)) throw plannedError();
       };
-      const options = { ttlMs: 2000, maxAttempts: 2, backoffMs: 50 };
-      await programs.client(host, first).queue(QUEUE).work(handler, options);
+      const settings = { ttlMs: 2000, maxAttempts: 2, backoffMs: 50 };
+      await programs.client(host, first).queue(QUEUE).work(handler, settings);
     });
     this.#hosts.add(worker);
     let running = 2;
@@ -74,7 +77,8 @@ export class JobEditors {
       const editor = programs.start("editor", async (host) => {
         const client = programs.client(host, programs.anyNode(host));
         for (let call = 0; call < calls; call++) {
-          await this.#call(host, client, timeoutMs).catch(programs.tolerate);
+          const send = () => this.#call(host, client, timeoutMs).catch(programs.tolerate);
+          await Promise.all(Array.from({ length: concurrency }, send));
           await host.sleep(host.random.exponential(pauseMs));
         }
         if (--running === 0) this.stop();

@@ -1,6 +1,6 @@
 /** A producer, workers and a mirror of one queue. They use the production client. */
 
-import type { Client, Job, Mirror, QueueWorker } from "../../../src/client";
+import type { ActiveJob, Client, Mirror, QueueWorker } from "../../../src/client";
 import type { ClientHost } from "../../../src/simulation/clients/client-network";
 import type { SimulatedNode } from "../../../src/simulation/node/node";
 import { MIRROR_ADVANCES, MIRRORS, QUEUE_DRAINS } from "../check-names";
@@ -32,6 +32,11 @@ export interface JobPlan {
   readonly outcomes: readonly Outcome[];
   /** Whether a deployment closes the first worker that runs the job. */
   readonly isInterrupted?: boolean;
+  /**
+   * Makes the job recurring. Each success postpones it by the next of these delays. After the last
+   * one, every attempt fails, so the job can only end as a dead letter.
+   */
+  readonly periodsMs?: readonly number[];
 }
 
 const PLAIN_JOB: JobPlan = { pauseMs: 0, delayMs: 0, workMs: 0, outcomes: ["succeed"] };
@@ -47,6 +52,8 @@ export class QueuePrograms {
   readonly #run: Run;
   readonly #plans = new Map<string, JobPlan & { readonly dueAtMs: number }>();
   readonly #interrupted = new Set<string>();
+  /** How many of its periods each recurring job has used. */
+  readonly #periods = new Map<string, number>();
   readonly #handlings = new Set<Handling>();
   readonly #producers = new Set<ClientHost>();
   readonly #workers = new Map<ClientHost, QueueWorker | null>();
@@ -85,7 +92,7 @@ export class QueuePrograms {
     const { programs } = this.#run;
     const host = programs.start("worker", async () => {
       const client = programs.longLivedClient(host, first, timeoutMs);
-      const handler = (job: Job<unknown>, signal: AbortSignal) => {
+      const handler = (job: ActiveJob<unknown>, signal: AbortSignal) => {
         const running = [...this.#handlings].filter((handling) => handling.host === host);
         if (running.length >= concurrency) this.model.violate("a worker exceeds its concurrency");
         return this.#handle(host, job, signal);
@@ -189,9 +196,9 @@ export class QueuePrograms {
     this.#run.later(RESTART_MS, () => this.work(this.#run.programs.anyNode(host), 1));
   }
 
-  async #handle(host: ClientHost, job: Job<unknown>, signal: AbortSignal): Promise<void> {
+  async #handle(host: ClientHost, job: ActiveJob<unknown>, signal: AbortSignal): Promise<void> {
     const { id, token } = job;
-    const attempt = this.model.onStarted(id, token, job.attempt);
+    const attempt = this.model.onStarted(id, token, job.attempt, host.surroundings.wallMs());
     const plan = this.#plans.get(id);
     if (plan === undefined || host.surroundings.wallMs() < plan.dueAtMs) {
       this.model.violate(`${id} starts before it is due`);
@@ -220,8 +227,17 @@ export class QueuePrograms {
       this.#run.later(RESTART_MS, () => this.work(this.#run.programs.anyNode(host), 1));
       return new Promise(() => {});
     }
-    attempt.handler = signal.aborted ? "aborted" : outcome === "throw" ? "failed" : "succeeded";
-    if (outcome === "throw") throw plannedError();
+    const period = this.#periods.get(id) ?? 0;
+    const delayMs = plan.periodsMs?.[period];
+    // This also precedes a throw, which must override it.
+    if (delayMs !== undefined) job.postpone({ delayMs });
+    const fails = outcome === "throw" || period === plan.periodsMs?.length;
+    const success = delayMs === undefined ? "succeeded" : "postponed";
+    attempt.handler = signal.aborted ? "aborted" : fails ? "failed" : success;
+    if (fails) throw plannedError();
+    if (delayMs === undefined) return;
+    this.#periods.set(id, period + 1);
+    attempt.dueAtMs = host.surroundings.wallMs() + delayMs;
   }
 
   #checkMirror(mirror: Mirror<unknown> | null): void {

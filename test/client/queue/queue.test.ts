@@ -354,4 +354,19 @@ test("the examples of docs/queues.md run as documented", async () => {
   expect([sent, logged]).toEqual([["ann@example.com"], [{ to: "bob@example.com" }]]);
   expect((await client.get("results/three")).value).toBe(9);
   expect(await client.queue("mail").counts()).toEqual(EMPTY);
+
+  sent.length = 0;
+  const readers = Array.from({ length: 70 }, (_, at) => ({ value: `reader-${at}` }));
+  await client.queue("newsletter").addMany(readers);
+  await run("throttled job");
+  await balsa.advance(900);
+  expect(sent).toHaveLength(10);
+  await balsa.advance(10_000);
+  expect(sent.splice(0).sort()).toEqual(readers.map(({ value }) => value).sort());
+  await Promise.all([run("recurring job"), run("recurring job")]);
+  await balsa.advance(1_000);
+  expect(await client.queue("digests").reschedule("hourly", { delayMs: 0 })).toBe(true);
+  await balsa.advance(1_000);
+  expect(sent).toEqual(["team@example.com", "team@example.com"]);
+  expect(await client.queue("digests").counts()).toEqual({ ...EMPTY, delayed: 1 });
 });

@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { startServer } from "balsa/server";
-import { createClient } from "../../../src/client/index";
+import { type ActiveJob, createClient } from "../../../src/client/index";
 import { EVENT_MS_MAX } from "../../support/timeouts";
 import { eventually } from "../harness/deadline";
 import { freePort } from "../harness/ports";
@@ -47,15 +47,19 @@ test.each([
     await using second = await start("4MiB");
     const client = createClient({ endpoints: [second.url] });
     const seen = new Set<string>();
-    const handle = ({ id }: { id: string }) => {
+    const postponed = new Set<string>();
+    const handle = ({ id, postpone }: ActiveJob<unknown>) => {
       const isFirstAttempt = !seen.has(id);
       seen.add(id);
       if (isFirstAttempt) throw new Error("every job fails once");
+      if (postponed.has(id)) return;
+      // The first delay is long enough for a hint, which the quota refuses.
+      postpone({ delayMs: postponed.add(id).size === 1 ? 10_000 : 0 });
     };
     await using _worker = await client.queue("q").work(handle, { concurrency: 4, backoffMs: 1 });
     const isDrained = async () => (await client.count("q/jobs/")) === 0 || null;
     await eventually("an empty queue", EVENT_MS_MAX, isDrained);
-    expect(seen.size).toBe(jobs);
+    expect([seen.size, postponed.size]).toEqual([jobs, jobs]);
   },
   120_000,
 );

@@ -1,4 +1,4 @@
-/** Producers and workers of the first release with queues share one queue with current ones. */
+/** Producers and workers of earlier releases share one queue with current ones. */
 import { expect, test } from "bun:test";
 import { rmSync } from "node:fs";
 import { type Client, createClient } from "../../../src/client";
@@ -145,3 +145,52 @@ test.skipIf(!hasVersion(RELEASE))(
   },
   sized(1, 3) * TEST_MS_MAX,
 );
+
+/** A current worker postpones every job, so only the worker of the release can complete them. */
+async function sharePostponedJobs(old: Client, current: Client): Promise<void> {
+  const queue = current.queue<number>("q");
+  const ids = Array.from({ length: 30 }, (_, at) => `${at}`);
+  await Promise.all(ids.map((id, at) => old.queue("q").add((at % 3) * 50, { id })));
+  await old.queue("q").add(10_000, { id: "with hint" });
+  const runs: string[] = [];
+  const postponed = new Set<string>();
+  await using _current = await queue.work(
+    (job) => {
+      postponed.add(job.id);
+      return job.postpone({ delayMs: job.value === 10_000 && runs.length > 0 ? 0 : job.value });
+    },
+    { concurrency: 4 },
+  );
+  await eventually(
+    "all postponements",
+    EVENT_MS_MAX,
+    async () => postponed.size > ids.length || null,
+  );
+  expect(await old.queue("q").add(0, { id: "with hint" })).toMatchObject({ added: false });
+  await using _old = await old.queue("q").work(({ attempt, id }) => runs.push(`${id}: ${attempt}`));
+  await eventually(
+    "no jobs or hints",
+    2 * EVENT_MS_MAX,
+    async () => (await current.count("q/jobs/")) === 0 || null,
+  );
+  expect(runs.sort()).toEqual([...ids, "with hint"].map((id) => `${id}: 1`).sort());
+  expect(await old.queue("q").counts()).toEqual({ ready: 0, delayed: 0, active: 0, dead: 0 });
+}
+
+for (const release of [RELEASE, "4238fe7"]) {
+  test.skipIf(!hasVersion(release))(
+    `workers and nodes of ${release} run the jobs that a current worker postpones`,
+    async () => {
+      const version = checkOutVersion(release);
+      const released: typeof import("../../../src/client") = await import(
+        `${version}/src/client/index.ts`
+      );
+      await withCluster({ version }, ({ nodes }) => {
+        const endpoints = nodes.map(({ apiPort }) => `127.0.0.1:${apiPort}`);
+        const options = { endpoints, timeoutMs: EVENT_MS_MAX };
+        return sharePostponedJobs(released.createClient(options), createClient(options));
+      }).finally(() => rmSync(version, { recursive: true }));
+    },
+    TEST_MS_MAX,
+  );
+}

@@ -1,0 +1,103 @@
+/** `job.postpone`, on one simulated node. */
+import { expect, test } from "bun:test";
+import type { ActiveJob } from "../../../src/client";
+import { atLevel5, refusal, startStage } from "./queue-stage";
+
+const HOUR = 3_600_000;
+
+test.each([
+  [6, undefined],
+  [5, atLevel5],
+])("at level %d, competing workers reset the attempts, unless a throw follows", (_, intercept) => {
+  using stage = startStage();
+  const { add, cluster, queue, settle, spawn } = stage;
+  const attempts = new Map(add(5).map(({ id }) => [id, []]));
+  const handler = ({ attempt, id, postpone }: ActiveJob<unknown>) => {
+    const run = attempts.get(id).push(attempt);
+    postpone({ delayMs: HOUR });
+    postpone({ delayMs: 0 });
+    if (run === 1 || run > 5) throw new Error("failed");
+  };
+  const options = { concurrency: 2, maxAttempts: 2, backoffMs: 0 };
+  settle(Promise.all([1, 2].map(() => spawn({ intercept }).queue.work(handler, options))));
+  cluster.run(900);
+  expect([...attempts.values()]).toEqual(Array(5).fill([1, 2, 1, 1, 1, 1, 2]));
+  expect(settle(queue.counts())).toEqual({ ready: 0, delayed: 0, active: 0, dead: 5 });
+});
+
+test("keeps the ID and the value, and writes a hint even at the lowest limits", () => {
+  using stage = startStage({ txnOperationsMax: 2, requestBytesMax: 1024 });
+  const { client, cluster, queue, requests, settle } = stage;
+  const types: string[] = [];
+  const onEvent = ({ source, type }) => source === "job" && types.push(type);
+  settle(queue.add(1, { id: "a" }));
+  settle(queue.work((job) => job.postpone({ delayMs: HOUR }), { onEvent }));
+  cluster.run(500);
+  expect(types).toEqual(["started", "postponed"]);
+  expect(settle(queue.add(2, { id: "a" })).added).toBe(false);
+  requests.length = 0;
+  expect(settle(queue.get("a"))).toMatchObject({ state: "delayed", value: 1, attempts: 0 });
+  expect(requests.join()).not.toContain("keys_only");
+  expect(settle(client.transact((tx) => tx.queue("q").cancel("a")))).toBe(true);
+  expect(settle(queue.get("a"))).toBeNull();
+});
+
+test("does not depend on hints, and pauses them after a refusal", () => {
+  using stage = startStage();
+  const { add, cluster, queue, requests, settle, spawn } = stage;
+  const intercept = (body: string) => (body.includes("~due") ? refusal("out_of_space", 507) : null);
+  add(5);
+  settle(spawn({ intercept }).queue.work((job) => job.postpone({ delayMs: HOUR })));
+  cluster.run(500);
+  expect(settle(queue.counts()).delayed).toBe(5);
+  expect(requests.filter((body) => body.includes("~due"))).toHaveLength(1);
+});
+
+test.each([
+  ["a cancel", null],
+  ["a lost lease", { state: "dead", attempts: 1 }],
+  ["a forced close", { state: "ready", attempts: 0 }],
+  ["a graceful close", { state: "delayed", attempts: 0 }],
+])("after %s during the handler, the job is %j", (event, expected) => {
+  using stage = startStage();
+  const { client, cluster, queue, settle, spawn } = stage;
+  const { promise, resolve } = Promise.withResolvers();
+  const handler = (job: ActiveJob<unknown>) => {
+    job.postpone({ delayMs: HOUR });
+    return promise;
+  };
+  settle(queue.add(1, { id: "a" }));
+  const worker = settle(spawn().queue.work(handler, { maxAttempts: 1 }));
+  cluster.run(200);
+  if (event === "a cancel") settle(queue.cancel("a"));
+  else if (event === "a lost lease")
+    settle(client.leases.revoke(settle(client.leases.list()).items[0].lease));
+  else if (event === "a forced close") settle(worker.close({ timeoutMs: 0 }));
+  else void worker.close();
+  resolve();
+  cluster.run(1000);
+  expect(settle(queue.get("a"))).toEqual(expected && expect.objectContaining(expected));
+  expect(settle(client.count("q/delayed/"))).toBe(Number(expected?.state === "delayed"));
+});
+
+test("rejects bad input and a late call, and leaves the job copyable", () => {
+  using stage = startStage();
+  const { add, cluster, queue, settle } = stage;
+  const bad = [
+    undefined,
+    5,
+    {},
+    { delay: 5 },
+    ...[-1, "5", NaN, Infinity].map((delayMs) => ({ delayMs })),
+  ];
+  add(bad.length);
+  const jobs: ActiveJob<unknown>[] = [];
+  settle(queue.work((job) => job.postpone(bad[jobs.push(job) - 1]), { maxAttempts: 1 }));
+  cluster.run(500);
+  const letter = { code: "invalid_request", error: expect.stringContaining("delayMs") };
+  expect(settle(Array.fromAsync(queue.deadLetters.list()))).toEqual(
+    bad.map(() => expect.objectContaining(letter)),
+  );
+  expect(() => jobs[0].postpone({ delayMs: 1 })).toThrow("has ended");
+  expect(structuredClone(jobs[0]).attempt).toBe(1);
+});
