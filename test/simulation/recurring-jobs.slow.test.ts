@@ -33,11 +33,13 @@ function drawRecurring(seed: string): Scenario {
     if (action.kind === editJobs.name) return [];
     if (action.kind !== runQueue.name) return [action];
     return [
+      // Faults can prevent the jobs of one producer, so a second one starts early.
+      { ...action, id: plan.id + 1, atMs: 0, params: { ...queue, jobs: jobs.slice(0, 1) } },
       { ...action, params: { ...queue, jobs } },
       { ...action, id: plan.id, kind: editJobs.name, params: editors },
     ];
   });
-  return { ...scenario, actions };
+  return { ...scenario, actions: actions.sort((a, b) => a.atMs - b.atMs || a.id - b.id) };
 }
 
 let postponements = 0;

@@ -33,6 +33,8 @@ interface Job {
 }
 
 const SPANS = [spanOfPrefix(textToKey(`${QUEUE}/`))];
+const jsonOf = (value: string) =>
+  value.startsWith("text ") ? JSON.stringify(value.slice(5)) : value.replace(/^json /, "");
 const folderOf = (key: string | null | undefined) => key?.split("/")[0];
 
 export class QueueModel {
@@ -110,7 +112,7 @@ export class QueueModel {
         const [key, item] = JSON.parse(change);
         const name = key.slice(QUEUE.length + 1);
         if (item === null) this.#keys.delete(name);
-        else this.#keys.set(name, JSON.parse(item)[1].replace(/^json /, ""));
+        else this.#keys.set(name, jsonOf(JSON.parse(item)[1]));
       }
       this.#history.push({ revision: this.#revision, text: textOfEntries([...this.#keys]) });
       const { command } = model.expected(model.indexOf(this.#revision)) ?? {};
