@@ -473,6 +473,7 @@ function createSnapshotter(options: NodeSettings, host: RaftHost): Snapshotter {
     configurationAt: (index) => configurationAt(host.context, index),
     onPublished: (snapshot, baseIndex) =>
       host.step({ type: "snapshot.published", snapshot, baseIndex }),
+    onReplaced: (snapshot) => host.step({ type: "snapshot.replaced", snapshot }),
   });
 }
 

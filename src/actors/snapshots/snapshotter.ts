@@ -72,6 +72,8 @@ export interface SnapshotterOptions {
   configurationAt(index: LogIndex): ConfigurationEntry;
   /** Called when a snapshot is durable and entries up to `baseIndex` can be deleted. */
   onPublished(snapshot: SnapshotInfo, baseIndex: LogIndex): void;
+  /** Called when a peer needs a chunk of a damaged snapshot, and a newer snapshot exists. */
+  onReplaced(snapshot: SnapshotInfo): void;
 }
 
 /** The newest snapshot, or an error. */
@@ -213,13 +215,13 @@ export class Snapshotter implements Module {
     this.#requestNow();
   }
 
-  /**
-   * Returns a chunk for a peer, or null while a damaged snapshot waits for its replacement. After
-   * that, zeros complete the old transfer: the peer rejects the file, and gets the newest one.
-   */
+  /** Returns a chunk for a peer, or null if the snapshot is damaged. Raft requests it again. */
   readChunk(info: SnapshotInfo, offset: number, byteLength: number): Uint8Array | null {
-    const { clock, logger, snapshots } = this.#options;
-    if (snapshots.isDamaged(info)) return this.#isNewestDamaged ? null : new Uint8Array(byteLength);
+    const { clock, logger, onReplaced, snapshots } = this.#options;
+    if (snapshots.isDamaged(info)) {
+      if (!this.#isNewestDamaged) clock.defer(() => onReplaced(info));
+      return null;
+    }
     try {
       return snapshots.readVerified(info, offset, byteLength);
     } catch (error) {

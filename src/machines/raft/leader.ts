@@ -122,6 +122,12 @@ export const receiveChunkReply = (
 export const skipCompacted = (context: RaftContext): RaftUpdate =>
   stepReplicators(context, "log.compacted", null);
 
+/** Sends the newest snapshot to each peer that was receiving a damaged one. */
+export const restartTransfers = (
+  context: RaftContext,
+  event: On<"snapshot.replaced">,
+): RaftUpdate => stepReplicators(context, "snapshot.replaced", event);
+
 function sendNext(context: RaftContext, { message, sender }: On<"AppendEntriesReply">): RaftUpdate {
   if (message.accepted) return stepReplicators(context, "reply.accepted", message, sender.from);
   return stepReplicators(context, "reply.rejected", message, sender.from);

@@ -309,5 +309,6 @@ export const raftMachine = raftSetup.createMachine({
     // snapshotting, so no decisions conflict" (§7).
     "snapshot.published": { actions: ["cutLog", "skipCompacted"] },
     "log.damaged": { actions: ["cutDamagedLog", "skipCompacted"] },
+    "snapshot.replaced": { actions: "restartTransfers" },
   },
 });

@@ -33,6 +33,7 @@ export interface ProgressEvents {
   readonly "reply.accepted": Acceptance;
   readonly "reply.rejected": Rejection & { readonly round: number };
   readonly "chunk.acknowledged": snapshot.ChunkAck;
+  readonly "snapshot.replaced": Pick<snapshot.ChunkAck, "snapshot">;
   /** The peer is receiving a message over a slow link. */
   readonly "bytes.arrived": null;
   readonly "link.lost": null;
@@ -86,6 +87,10 @@ const probe: Transitions = {
  */
 const transfer: Transitions = {
   "bytes.arrived": [{ do: [snapshot.resetBeats] }],
+  "snapshot.replaced": [
+    { if: snapshot.isOfOtherSnapshot },
+    { do: [snapshot.beginTransfer, snapshot.sendProbingChunk], to: "snapshot.probing" },
+  ],
   // The transfer continues, because the leader retains the entries after this snapshot.
   "log.compacted": [{ do: [replication.skipCompacted] }],
   "round.opened": [{ do: [replication.sendHeartbeat] }],

@@ -192,6 +192,7 @@ export const raftSetup = base.extend({
     sendHeartbeats: action(leader.sendHeartbeats),
     notifyCommit: actionOn(["commitNotification.due"], leader.notifyCommit),
     skipCompacted: action(leader.skipCompacted),
+    restartTransfers: actionOn(["snapshot.replaced"], leader.restartTransfers),
 
     notePeerMet: actionOn(["peer.met"], membership.notePeerMet),
     notePeerLost: actionOn(["peer.lost"], membership.notePeerLost),

@@ -31,8 +31,11 @@ function activeTransfer({ transfer }: Progress): Transfer {
 export const hasSnapshot = (progress: Progress, _: Leader, { matchIndex }: Acceptance) =>
   matchIndex >= activeTransfer(progress).snapshot.lastIndex;
 
-export const isOfOtherSnapshot = (progress: Progress, _: Leader, { snapshot }: ChunkAck) =>
-  !isSameSnapshot(snapshot, activeTransfer(progress).snapshot);
+export const isOfOtherSnapshot = (
+  progress: Progress,
+  _: Leader,
+  { snapshot }: Pick<ChunkAck, "snapshot">,
+) => !isSameSnapshot(snapshot, activeTransfer(progress).snapshot);
 
 /** Whether the peer lost acknowledged bytes, because it restarted or could not use the file. */
 export const hasLostBytes = (progress: Progress, _: Leader, { receivedBytes }: ChunkAck) =>

@@ -249,6 +249,8 @@ export type RaftEvent =
     }
   /** An entry is unreadable, and the snapshot that ends at `snapshotIndex` covers it. */
   | { readonly type: "log.damaged"; readonly snapshotIndex: LogIndex }
+  /** A snapshot that is being sent is damaged, and a newer one exists. */
+  | { readonly type: "snapshot.replaced"; readonly snapshot: SnapshotInfo }
   /** The received snapshot is complete, verified, and durable under a temporary name. */
   | {
       readonly type: "snapshot.loaded";

@@ -5,6 +5,7 @@
  */
 import { NO_UPDATE } from "../../../src/machines/raft/context";
 import { calmNetwork } from "../../../src/simulation/network/network";
+import { snapshotName } from "../../../src/store/snapshots/snapshot-file";
 import { inspect } from "../../support/inspect";
 import {
   ADDRESSES_UPDATED,
@@ -241,6 +242,15 @@ export const omissions: Readonly<Record<string, Detection | string>> = {
     stage.demand(LOG_TRUNCATED, isCut, 1000);
   }),
   cutDamagedLog: { caughtBy: [PROGRESS], script: damageWhileRunning },
+  restartTransfers: detectedByScript(PROGRESS, ({ demand, kit, run }) => {
+    const { leader } = leaveBehind(kit);
+    const [newest] = leader.running?.snapshots.published ?? [];
+    if (newest === undefined) throw new Error("a snapshot");
+    run.rot(leader, snapshotName(newest), { offset: newest.byteLength - 1, bit: 0 });
+    kit.set("key", "makes the replacement differ", { on: leader }).wait();
+    kit.heal();
+    demand(PROGRESS, () => kit.isAgreed, 5000);
+  }),
 
   refuseSnapshot: "the next heartbeat has the same effect",
   receiveChunk: caughtUpBySnapshot,

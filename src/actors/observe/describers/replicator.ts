@@ -34,6 +34,8 @@ function event({ after, cause }: ReplicatorChange): string {
     case "snapshot.published":
     case "log.damaged":
       return "log.compacted";
+    case "snapshot.replaced":
+      return cause.type;
     default:
       return "log.grew";
   }
