@@ -11,6 +11,7 @@ import type { NewValue, StoredValue } from "../model/values";
 import { describe, flatten } from "./schema-merge/contents";
 import { Merge } from "./schema-merge/merge";
 import { Origins } from "./schema-merge/origins";
+import { findComputedField, findDoubleConversion, findLostData } from "./schema-merge/refusals";
 import { Sources } from "./schema-merge/sources";
 
 /**
@@ -44,11 +45,11 @@ export async function applyUpdate<Value>(
     returned = describe(await run(origins.argument));
     const merge = new Merge(sources, origins, before, returned);
     const next = storable(merge.run());
-    const loss = merge.findLoss();
+    const loss = findLostData(merge);
     if (loss) throw invalidValue(key, [loss], "not_applied");
     const output = await read(parseValue(next));
-    const misreading = merge.findMisreading(output);
-    if (misreading) throw invalidValue(key, [misreading], "not_applied");
+    const issue = findComputedField(merge, output) ?? findDoubleConversion(merge, output);
+    if (issue) throw invalidValue(key, [issue], "not_applied");
     return { next, output };
   } finally {
     origins.unmark(flatten(returned));

@@ -10,6 +10,7 @@ const hide = (value) => revive(value, (name, part) => (name === "secret" ? undef
 const update = async (stored, change, read = hide) =>
   (await applyUpdate("k", stored, schemaOf(read), change)).next;
 const finish = (item) => ({ ...item, done: true });
+const renumber = (all) => all.slice(1).map((item, at) => ({ ...item, id: at + 1 }));
 const [ann, bob] = ["ann", "bob"].map((name) => ({ name, secret: name }));
 const [one, two] = [1, 2].map((id) => ({ id, secret: id }));
 
@@ -24,6 +25,18 @@ test.each([
     [{ ...ann, name: "bob" }],
   ],
   ["a replacement that sets all hidden fields", { a: ann }, () => ({ a: bob }), { a: bob }],
+  [
+    "an object with other fields beside a removed one",
+    { ann, bob },
+    (all) => ({ bob: all.bob, log: { text: "x" } }),
+    { bob, log: { text: "x" } },
+  ],
+  [
+    "a removal beside copies in another array",
+    { a: [ann], b: [hide(bob)] },
+    ({ b }) => ({ a: [], b: b.map(finish) }),
+    { a: [], b: [finish(hide(bob))] },
+  ],
   ["swapped fields", { a: ann, b: bob }, ({ a, b }) => ({ a: b, b: a }), { a: bob, b: ann }],
   ["regrouped rows", [[ann], [bob, one]], ([[a], [b]]) => [[a, b]], [[ann, bob]]],
   [
@@ -39,12 +52,32 @@ test.each([
 test.each([
   ["a replaced item", { a: [ann] }, () => ({ a: [{ name: "cy" }] }), "a.0"],
   ["a replaced field", { a: ann }, () => ({ a: { name: "cy" } }), "a"],
-  ["a replaced parent", { a: { n: 1, ann } }, () => ({ a: { n: 2, ann: hide(ann) } }), "a"],
+  ["a replaced parent", { a: { n: 1, ann } }, () => ({ a: { n: 2, ann: hide(ann) } }), "a.ann"],
+  [
+    "a replaced parent that has only objects",
+    { a: { profile: { n: 1 }, rights: { secret: 1 } } },
+    () => ({ a: { profile: { n: 2 }, rights: {} } }),
+    "a.rights",
+  ],
+  ["renumbered copies", [one, two], renumber, "0"],
+  ["a renumbered copy without hidden fields", [one, { id: 2 }], renumber, "0"],
+  [
+    "a renumbered copy in a record",
+    { 1: one, 2: { id: 2 } },
+    (all) => ({ 1: { ...all[2], id: 1 } }),
+    "1",
+  ],
   [
     "a changed clone elsewhere",
     { a: [ann] },
     ({ a }) => ({ b: structuredClone(a).map(finish) }),
     "b.0",
+  ],
+  [
+    "a possible clone beside an original",
+    { ann, bob },
+    (all) => ({ bob: all.bob, cy: { name: "cy" } }),
+    "cy",
   ],
   ["two copies", [ann], ([old]) => [finish(old), finish(old)], "0"],
   ["merged items", [ann, bob], ([a, b]) => [finish({ ...a, ...b })], "0"],
@@ -68,10 +101,12 @@ test("items that the schema converts and sorts change only if nothing is lost", 
   ).rejects.toThrow("unclear");
 });
 
-test("a copy in another field is not converted twice", async () => {
+test("a copy in another field or with another id is not converted twice", async () => {
   const cents = (value) => revive(value, (name, part) => (name === "price" ? part * 100 : part));
   const moved = update({ a: [{ price: 1 }] }, ({ a }) => ({ b: a.map(finish) }), cents);
   await expect(moved).rejects.toThrow("b.0.price: it is unclear");
+  const renamed = update([{ id: 1, price: 1 }], ([old]) => [{ ...old, id: 2 }], cents);
+  await expect(renamed).rejects.toThrow("0.price: it is unclear");
 });
 
 test("equal items that the schema reorders can only be changed alike", async () => {
@@ -81,8 +116,8 @@ test("equal items that the schema reorders can only be changed alike", async () 
   await expect(update(stored, (all) => all.slice(0, 2), reversed)).rejects.toThrow("rearranges");
 });
 
-test("marks reach no object with an id, record, other call or result", async () => {
-  const stored = { list: [one, two], record: { ann } };
+test("marks reach no unrelated array, record, other call or result", async () => {
+  const stored = { list: [{ id: 1 }, { text: "x" }], record: { ann } };
   const leaked = [];
   const { output } = await applyUpdate("k", stored, schemaOf(hide), (value) => {
     expect(value.list).toStrictEqual(hide(stored.list));

@@ -8,20 +8,30 @@
  */
 
 import { isPlain } from "../../arguments/storable";
-import { type Contents, groupBy, idOf, partAt, partsOf, textOf } from "./contents";
+import { type Contents, flatten, groupBy, idOf, partsOf, textOf } from "./contents";
 import type { Sources } from "./sources";
+
+export type Matches = Map<Contents, Contents | undefined>;
 
 export class Origins {
   /** The schema's output with its marks. */
   readonly argument: unknown;
   private readonly byObject = new Map<unknown, Contents | undefined>();
   private readonly byMark = new Map<symbol, Contents>();
+  private readonly parents = new Map<Contents, Contents>();
+  /** The visible field names of the nested objects that contain hidden data. */
+  private readonly ownerFields: ReadonlySet<string>;
 
   constructor(
     private readonly sources: Sources,
-    private readonly output: Contents,
+    output: Contents,
   ) {
-    this.argument = this.mark(output, false, false);
+    const objects = partsOf(output)
+      .flatMap(flatten)
+      .filter(({ kind }) => kind === "object");
+    const owners = objects.filter((object) => sources.containsHidden(object));
+    this.ownerFields = new Set(owners.flatMap(({ parts }) => [...parts.keys()]));
+    this.argument = this.mark(output, false);
   }
 
   /** Returns the part of the argument that is the same object. */
@@ -29,9 +39,13 @@ export class Origins {
     return this.byObject.get(part.value);
   }
 
-  /** Returns the parts of the argument whose marks it has. */
-  copiedFrom({ value }: Contents): Contents[] {
-    return symbolsOf(value).flatMap((mark) => this.byMark.get(mark) ?? []);
+  /** Returns the parts that it copies. An array has no mark, so its items identify it. */
+  copiedFrom(part: Contents): Contents[] {
+    if (part.kind !== "array")
+      return symbolsOf(part.value).flatMap((mark) => this.byMark.get(mark) ?? []);
+    const items = partsOf(part).flatMap((item) => this.sameAs(item) ?? this.copiedFrom(item));
+    const parents = new Set(items.flatMap((item) => this.parents.get(item) ?? []));
+    return [...parents].filter(({ kind }) => kind === "array");
   }
 
   /** Removes the marks from the argument and from `copies`, unless they are frozen. */
@@ -44,94 +58,92 @@ export class Origins {
     }
   }
 
-  /** Returns the origin of `field`, which has taken the place of `old`. */
-  ofField(old: Contents, field: Contents): Contents | undefined {
-    if (old.value === field.value) return old;
-    const same = this.sameAs(field);
-    if (same || haveDifferentIds(old, field)) return same;
-    const copied = this.copiedFrom(field);
-    if (copied.length > 0) return copied.includes(old) ? old : undefined;
-    const isEqual = old.text === field.text || (idOf(old) && idOf(field));
-    return isEqual || !this.needsProof(old) ? old : undefined;
-  }
-
-  /** Returns the origins of the items of `after` that have one. */
-  ofItems(before: Contents, after: Contents): Map<Contents, Contents | undefined> {
-    const [olds, items] = [partsOf(before), partsOf(after)];
-    const origins = new Map(items.map((item) => [item, this.sameAs(item)]));
-    const unpaired = () => items.filter((item) => !origins.get(item));
-    const copied = new Map(unpaired().map((item) => [item, this.copiedItems(item, before)]));
-    if (before.text === after.text && items.every((item) => copied.get(item)?.length === 0)) {
-      return new Map(items.map((item, at) => [item, olds[at]]));
-    }
-    const pair = (candidatesOf: (item: Contents) => Contents[] | undefined) => {
+  /**
+   * Returns the origin of each of `news`, which replace `olds` in one array or field. If the
+   * enclosing object may be a new one, equal contents such as `{}` are no claim to hidden data.
+   */
+  match(olds: Contents[], news: Contents[], isParentKnown: boolean): Matches {
+    const origins: Matches = new Map(news.map((part) => [part, this.sameAs(part)]));
+    const unmatched = () => news.filter((part) => !origins.get(part));
+    const matchUnique = (candidatesOf: (part: Contents) => Contents[] | undefined) => {
       const taken = new Set(origins.values());
-      const claims = groupBy(unpaired(), (item) => {
-        const [old, marked] = [only(candidatesOf(item)), this.copiedFrom(item)];
-        if (!old || taken.has(old) || haveDifferentIds(old, item)) return undefined;
-        return marked.length === 0 || marked.includes(old) ? old : undefined;
+      const claims = groupBy(unmatched(), (part) => {
+        const old = only(candidatesOf(part));
+        return old && !taken.has(old) && !this.areDistinct(old, part) ? old : undefined;
       });
-      for (const [old, [item, rival]] of claims) if (item && !rival) origins.set(item, old);
+      for (const [old, [part, rival]] of claims) if (part && !rival) origins.set(part, old);
     };
-    const [byText, byId] = [groupBy(olds, textOf), groupBy(olds, idOf)];
-    pair((item) => copied.get(item));
-    pair((item) => byText.get(item.text));
-    pair((item) => byId.get(idOf(item)));
-    // Equal items without hidden data are interchangeable. The last also serves further copies.
-    const equals = new Map(
-      [...byText]
-        .filter(([, group]) => !group.some((old) => this.sources.containsHidden(old)))
-        .map(([text, group]) => [text, group.reverse()]),
-    );
-    for (const item of unpaired()) {
-      const group = this.copiedFrom(item).some((old) => this.sources.containsHidden(old))
-        ? undefined
-        : equals.get(item.text);
-      origins.set(item, only(group) ?? group?.pop());
+    if (unmatched().length === 0) return origins;
+    const [here, byText, byId] = [new Set(olds), groupBy(olds, textOf), groupBy(olds, idOf)];
+    matchUnique((part) => this.copiedFrom(part).filter((old) => here.has(old)));
+    if (isParentKnown) matchUnique((part) => byText.get(part.text));
+    matchUnique((part) => byId.get(idOf(part)));
+    // Equal parts without hidden data are interchangeable. The last also serves further copies.
+    const hasHidden = (old: Contents) => this.sources.containsHidden(old);
+    for (const [text, parts] of groupBy(unmatched(), textOf)) {
+      const equals = byText.get(text) ?? [];
+      if (equals.concat(parts.flatMap((part) => this.copiedFrom(part))).some(hasHidden)) continue;
+      for (const [at, part] of parts.entries()) origins.set(part, equals[at] ?? equals.at(-1));
     }
     return origins;
   }
 
-  /** Whether it only groups other objects, as an array or a record does. It is never marked. */
-  isCollection(old: Contents): boolean {
-    if (old.kind !== "object" || !this.sources.isTraced(old)) return true;
-    const isMember = ({ kind, value }: Contents) => kind !== "other" || value === null;
-    return partsOf(old).every(isMember) && !this.sources.ownsHidden(old);
+  /** Whether it contains no object of the argument and no mark, as after `structuredClone`. */
+  isRebuilt(whole: Contents): boolean {
+    return flatten(whole).every((part) => !this.sameAs(part) && this.copiedFrom(part).length === 0);
   }
 
-  /** Whether an object needs more than the same field name to count as its successor. */
-  private needsProof(old: Contents): boolean {
-    return !this.isCollection(old) && this.sources.containsHidden(old);
+  /** Whether the field name suffices to continue `old`, because no hidden field comes with it. */
+  continuesByName(old: Contents, field: Contents): boolean {
+    const hasFields = old.kind === "object" && this.sources.isTraced(old);
+    return !hasFields || !(this.isOwner(old) || this.areDistinct(old, field));
   }
 
-  /** Returns the items of `array` that `item` copies. A collection is known by its members. */
-  private copiedItems(item: Contents, array: Contents): Contents[] {
-    const depth = array.path.length;
-    const known = (part: Contents): Contents[] => {
-      const found = [this.sameAs(part) ?? this.copiedFrom(part)].flat();
-      return found.length > 0 ? found : partsOf(part).flatMap(known);
-    };
-    const marked = this.copiedFrom(item);
-    const olds = known(item)
-      .filter(({ path }) => partAt(this.output, path.slice(0, depth)) === array)
-      .flatMap(({ path }) => array.parts.get(path[depth] ?? "") ?? []);
-    return [...new Set(olds)].filter((old) => marked.includes(old) || this.isCollection(old));
+  /** Whether `part` has a different `id`, or is a copy of something else. */
+  private areDistinct(old: Contents, part: Contents): boolean {
+    const copied = this.copiedFrom(part);
+    return haveDifferentIds(old, part) || (copied.length > 0 && !copied.includes(old));
   }
 
-  /** Returns the value with its marks. `isItem` also holds for the members of an unmarked item. */
-  private mark(old: Contents, isMarked: boolean, isItem: boolean): unknown {
-    const source = this.sources.of(old);
-    if (!source || Object(old.value) !== old.value) return old.value;
+  /** Hidden data belongs to the closest object, so that includes the hidden items of its arrays. */
+  private isOwner(old: Contents): boolean {
+    return (
+      this.sources.ownsHidden(old) ||
+      partsOf(old).some((part) => part.kind !== "object" && this.isOwner(part))
+    );
+  }
+
+  /**
+   * Returns the parts whose copies must be recognized. If data is at stake in one item, all items
+   * need marks, because a copy of any of them could take its `id` or its contents.
+   */
+  private partsToMark(old: Contents): Set<Contents> {
+    const { sources } = this;
+    if (sources.of(old)?.text === old.text) {
+      // Without a mark, a copy of such an item could be a clone of an owner from elsewhere.
+      const isAlike = (item: Contents) =>
+        !idOf(item) && [...item.parts.keys()].some((name) => this.ownerFields.has(name));
+      return new Set(old.kind === "array" ? partsOf(old).filter(isAlike) : []);
+    }
+    const items = partsOf(old).filter((part) => old.kind === "array" || idOf(part));
+    const isAtStake = items.some(
+      (item) => sources.containsHidden(item) || sources.convertedLeaves(item).length > 0,
+    );
+    const owners = partsOf(old).filter((part) => part.kind === "object" && this.isOwner(part));
+    return new Set([...owners, ...items.filter((item) => isAtStake || !idOf(item))]);
+  }
+
+  /** Returns the value with its marks. An array passes `isMarked` on to its items. */
+  private mark(old: Contents, isMarked: boolean): unknown {
+    if (!this.sources.of(old) || Object(old.value) !== old.value) return old.value;
     const changes: Record<PropertyKey, unknown> = Object.create(null);
-    const isCollection = this.isCollection(old);
-    const isAltered = old.kind === "array" && source.text !== old.text;
-    const byId = groupBy(isAltered ? partsOf(old) : [], idOf);
+    const toMark = this.partsToMark(old);
     for (const [name, part] of old.parts) {
-      const isUnnamed = (isItem && isCollection) || (isAltered && !only(byId.get(idOf(part))));
-      const value = this.mark(part, isUnnamed || (!idOf(part) && this.needsProof(part)), isUnnamed);
+      this.parents.set(part, old);
+      const value = this.mark(part, toMark.has(part) || (isMarked && old.kind === "array"));
       if (!Object.is(value, part.value)) changes[name] = value;
     }
-    if (isMarked && !isCollection) {
+    if (isMarked && old.kind === "object" && this.sources.isTraced(old)) {
       const mark = Symbol("balsa.origin");
       this.byMark.set(mark, old);
       changes[mark] = undefined;

@@ -64,6 +64,13 @@ export class Sources {
     return this.ownsHidden(output) || partsOf(output).some((part) => this.containsHidden(part));
   }
 
+  convertedLeaves(output: Contents): Contents[] {
+    const stored = this.of(output);
+    if (stored === undefined || stored.text === output.text) return [];
+    if (!this.isTraced(output)) return leavesOf(output);
+    return partsOf(output).flatMap((part) => this.convertedLeaves(part));
+  }
+
   private add(stored: Contents | undefined, output: Contents): void {
     if (stored === undefined) return;
     this.sources.set(output, stored);

@@ -1,0 +1,112 @@
+/**
+ * Refuses an update if an old part is gone, a new part may be its successor, and data is at stake:
+ * hidden data would be lost, or a value would be converted twice. Nothing here assigns data.
+ */
+
+import type { SchemaIssue } from "../../model/errors";
+import {
+  type Contents,
+  describe,
+  groupBy,
+  idOf,
+  leavesOf,
+  partAt,
+  partsOf,
+  textOf,
+} from "./contents";
+import type { Merge } from "./merge";
+
+const COMPUTED = "the schema computes this field, so change the stored field that it comes from";
+const UNCLEAR =
+  "it is unclear whether this is new or continues an object with data that the schema hides or " +
+  "converts; change or move the original object, give each object a unique id, or remove the " +
+  "old one in a separate update";
+const UNTRACED =
+  "the schema rearranges this value, so its hidden data cannot be kept; give each item a unique " +
+  "field that the schema does not convert, or update the key without the schema";
+
+export function findLostData(merge: Merge): SchemaIssue | undefined {
+  const { kept, sources, untraced } = merge;
+  if (untraced) return { message: UNTRACED, path: untraced.path };
+  const isLost = (old: Contents): boolean =>
+    !kept.has(old) && (sources.ownsHidden(old) || partsOf(old).some(isLost));
+  const isLostOwner = (old: Contents) =>
+    isLost(old) && (old.kind === "object" || sources.ownsHidden(old));
+  for (const [olds, news] of possibleSuccessors(merge, isLostOwner)) {
+    // Nothing is lost if the new object sets the hidden fields, as with a schema that renames them.
+    const names = [...new Set(olds.flatMap((old) => sources.hiddenNames(old)))];
+    const losesMore = olds.some((old) => old.kind !== "object" || partsOf(old).some(isLost));
+    const unclear = news.find(({ parts }) => losesMore || names.some((name) => !parts.has(name)));
+    if (unclear) return { message: UNCLEAR, path: unclear.path };
+  }
+  return undefined;
+}
+
+/** `output` is the schema's output for the new value. */
+export function findDoubleConversion(merge: Merge, output: unknown): SchemaIssue | undefined {
+  const { added, kept, origins, sources } = merge;
+  const isGone = (old: Contents) => !kept.has(old);
+  // A copy with a different `id` is a new item, but it still holds converted values.
+  const copies = [...added].map(
+    (part): Succession => [origins.copiedFrom(part).filter(isGone), [part]],
+  );
+  const carried = [...possibleSuccessors(merge, isGone), ...copies].flatMap(([olds, news]) => {
+    const converted = new Set(olds.flatMap((old) => sources.convertedLeaves(old)).map(textOf));
+    return news.flatMap(leavesOf).filter((leaf) => added.has(leaf) && converted.has(leaf.text));
+  });
+  if (carried.length === 0) return undefined;
+  // The schema may sort, so values are counted rather than compared by path.
+  const [meant, read] = [merge.returned, describe(output)].map((all) =>
+    groupBy(leavesOf(all), textOf),
+  );
+  const changed = carried.find(
+    ({ text }) => (read?.get(text)?.length ?? 0) < (meant?.get(text)?.length ?? 0),
+  );
+  return changed && { message: UNCLEAR, path: changed.path };
+}
+
+/** Reports a changed field that the schema has computed again. */
+export function findComputedField({ unstored }: Merge, output: unknown): SchemaIssue | undefined {
+  const after = unstored.length > 0 ? describe(output) : undefined;
+  const computed = unstored.find(({ path, text }) => partAt(after, path)?.text === text);
+  return computed && { message: COMPUTED, path: computed.path };
+}
+
+type Succession = [olds: Contents[], news: Contents[]];
+
+/** A new part may succeed an old one if it has its place, mark or fields, and no other `id`. */
+function possibleSuccessors(merge: Merge, isGone: (old: Contents) => boolean): Succession[] {
+  const added = [...merge.added].filter(({ kind }) => kind !== "other");
+  if (added.length === 0) return [];
+  const byPlace = merge.replacements.map(([olds, news]): Succession => {
+    const gone = outermost(
+      olds.filter((old) => !merge.kept.has(old)),
+      isGone,
+    );
+    const kinds = new Set(gone.map(({ kind }) => kind));
+    return [gone, outermost(news, (part) => merge.added.has(part) && kinds.has(part.kind))];
+  });
+  const byMark = added.map(
+    (part): Succession => [merge.origins.copiedFrom(part).filter(isGone), [part]],
+  );
+  // A clone has no mark, and may have been moved and changed.
+  const shapes = groupBy(outermost([merge.before], isGone), (old) => fieldNames([old]).join());
+  shapes.delete("");
+  const byFields = Array.from(shapes.values(), (olds): Succession => {
+    const names = fieldNames(olds);
+    return [olds, added.filter(({ parts }) => names.every((name) => parts.has(name)))];
+  });
+  return [...byPlace, ...byMark, ...byFields].map(([olds, news]) => {
+    const ids = new Set(olds.map(idOf));
+    return [olds, news.filter((part) => !idOf(part) || ids.has(undefined) || ids.has(idOf(part)))];
+  });
+}
+
+/** Returns the field names of the first object, which may be inside an array. */
+function fieldNames(all: Contents[]): string[] {
+  const [first] = outermost(all, ({ kind }) => kind === "object");
+  return [...(first?.parts.keys() ?? [])];
+}
+
+const outermost = (all: Contents[], matches: (part: Contents) => boolean): Contents[] =>
+  all.flatMap((part) => (matches(part) ? part : outermost(partsOf(part), matches)));
