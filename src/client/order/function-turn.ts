@@ -8,6 +8,9 @@
  *
  * A function can await a call from outside that waits for it, so it keeps its place only for
  * `FUNCTION_TURN_MS_MAX` after its first read.
+ *
+ * A nested function that writes a key of a running one does not pass it. It would make that run
+ * conflict, and the next run would start it again. If it is awaited, the time limit releases it.
  */
 import type { CallOptions } from "../http/call";
 import { unsentError } from "../http/error-mapping";
@@ -16,7 +19,7 @@ import { FUNCTION_TURN_MS_MAX } from "../model/limits";
 import { remainingBounds, reservedMsOf, timedOutBeforeWrite, waitForCaller } from "./deadlines";
 import type { Access, Line } from "./lines";
 import { type Caller, runAs } from "./nesting";
-import { ANY_DEPTH, type Commit, type Order, Turn } from "./order";
+import { type Commit, NO_BYPASS, type Order, Turn } from "./order";
 
 /** What a run has read, and the last commit of the client before its first read. */
 interface Reads {
@@ -37,8 +40,10 @@ export class FunctionTurn extends Turn implements Caller {
   /** Whether a function of the application has been called and has not returned. */
   private isCalled = false;
   private hasNestedCalls = false;
+  private hasNestedWrite = false;
+  private followsStall = false;
   private pendingReads = 0;
-  /** A lent place is taken back when the function returns. */
+  /** A lent place is taken back when the function returns, and a lost one after a quick run. */
   private place: "held" | "lent" | "lost" = "held";
   private cancelTimer: (() => void) | null = null;
   private readonly isTransaction: boolean;
@@ -49,13 +54,25 @@ export class FunctionTurn extends Turn implements Caller {
     super(order, order.nextNumber(), used, order.calls.deadlineOf(options));
     this.used = used;
     this.isTransaction = accesses.length === 0;
-    for (const access of accesses) this.use(access);
     order.nest(this);
+    for (const access of accesses) this.use(access);
   }
 
   override blocks(later: Turn): boolean {
     if (this.place !== "held" || (later.isPlain && later.number <= this.yieldsUpTo)) return false;
-    return super.blocks(later);
+    return super.blocks(later) || (!later.isPlain && this.blocksNestedWriter(later));
+  }
+
+  private blocksNestedWriter({ accesses }: Turn): boolean {
+    // A bypass that it has inherited breaks a cycle through another function.
+    if (this.bypasses?.size !== 1 || !this.bypasses.has(this)) return false;
+    // If a function before it has stalled, its first run could stall in the same way.
+    if (this.followsStall && this.conflicts === 0) return false;
+    return accesses.some((access) => access.isWrite && this.uses(access));
+  }
+
+  private uses(access: Access): boolean {
+    return this.order.functions.find(access, (line) => line.has(this) || undefined) ?? false;
   }
 
   override get isPlain(): boolean {
@@ -74,8 +91,17 @@ export class FunctionTurn extends Turn implements Caller {
   onNestedCall(): void {
     this.hasNestedCalls = true;
     this.order.afterMicrotasks(() => {
-      if (this.isRunning) this.limitDepth(this, this.depth);
+      if (this.isRunning) this.setBypass(this, { deeperThan: this.depth, reads: false });
     });
+  }
+
+  /** After a nested write of one of its keys, only time that it spends outside `tx` counts. */
+  onNestedWrite(access: Access): void {
+    if (!this.isCalled || this.hasNestedWrite || !this.uses(access)) return;
+    this.hasNestedWrite = true;
+    this.place = "held";
+    this.cancelTimer?.();
+    if (this.isRunning) this.startTimer();
   }
 
   use(access: Access): void {
@@ -84,6 +110,7 @@ export class FunctionTurn extends Turn implements Caller {
     this.join(this.order.functions.of(access));
     if (access.isWrite) this.join(this.order.writes.of(access));
     if (this.lines.length > count) this.used.push(access);
+    if (access.isWrite) this.caller?.onNestedWrite(access);
   }
 
   /** Returns the options of a read, which leave time for the commit. Throws if none is left. */
@@ -113,6 +140,7 @@ export class FunctionTurn extends Turn implements Caller {
     this.isDecided = false;
     this.reads = null;
     if (isInternal) return call();
+    const slowAtMs = runtime.nowMs() + FUNCTION_TURN_MS_MAX;
     this.isCalled = true;
     this.startTimer();
     try {
@@ -120,9 +148,10 @@ export class FunctionTurn extends Turn implements Caller {
     } finally {
       this.isCalled = false;
       this.hasNestedCalls = false;
+      this.hasNestedWrite = false;
       this.cancelTimer?.();
-      this.limitDepth(this, ANY_DEPTH);
-      if (this.place === "lent") this.place = "held";
+      this.setBypass(this, NO_BYPASS);
+      if (this.place === "lent" || runtime.nowMs() < slowAtMs) this.place = "held";
     }
   }
 
@@ -139,7 +168,7 @@ export class FunctionTurn extends Turn implements Caller {
     };
     for (const access of accesses) this.use(access);
     const isFirst = this.pendingReads++ === 0 && this.reads === null;
-    if (isFirst) this.cancelTimer?.();
+    if (isFirst || this.hasNestedWrite) this.cancelTimer?.();
     try {
       const waited = this.waitFor(findWrite);
       if (waited !== null) await waited;
@@ -150,7 +179,7 @@ export class FunctionTurn extends Turn implements Caller {
       return await send();
     } finally {
       this.pendingReads--;
-      if (isFirst && this.isCalled) this.startTimer();
+      if (this.hasNestedWrite ? this.isRunning : isFirst && this.isCalled) this.startTimer();
       if (this.hasNestedCalls) this.onNestedCall();
     }
   }
@@ -228,6 +257,8 @@ export class FunctionTurn extends Turn implements Caller {
     // Otherwise, each of the following functions could stall in the same way.
     const written = this.used.filter(({ isWrite }) => isWrite);
     const following = order.functionsOn(written).filter(({ number }) => number > this.number);
+    for (const turn of following) if (turn instanceof FunctionTurn) turn.followsStall = true;
+    if (this.isRunning) for (const turn of [this, ...following]) order.stalled.add(turn);
     order.letPlainCallsPass([this, ...following], Number.POSITIVE_INFINITY);
   }
 }

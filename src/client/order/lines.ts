@@ -47,6 +47,10 @@ export class Line<Turn extends Member> {
     return true;
   }
 
+  has(turn: Turn): boolean {
+    return this.turns[this.countBefore(turn)] === turn;
+  }
+
   onLeft(): void {
     if (++this.leftCount < this.turns.length && this.leftCount < LEFT_MEMBERS_MAX) return;
     const haveAllLeft = this.leftCount === this.turns.length;

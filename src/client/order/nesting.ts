@@ -1,12 +1,15 @@
 /** Finds the function of `update` or `transact` that is making a call, across all clients. */
 import { bun } from "../../base/bun";
 import { createAsyncStorage } from "../http/host";
+import type { Access } from "./lines";
 
 /** A running function. */
 export interface Caller {
   /** The number of functions around it. */
   readonly depth: number;
   onNestedCall(): void;
+  /** Reports a write of a nested `update` or `transact`. */
+  onNestedWrite(access: Access): void;
 }
 
 /** Timers and workers inherit the context, and can outlive the run. Its `caller` is then null. */

@@ -11,7 +11,8 @@
  *
  * A function may await the calls that it makes. So once it has made one, all calls that are nested
  * more deeply than it pass it, and pass the calls that wait for it. This breaks every cycle at its
- * outermost function, while calls of the same depth keep their order.
+ * outermost function, while calls of the same depth keep their order. `FunctionTurn` has one
+ * exception.
  */
 import type { Calls } from "../calls/calls";
 import { afterRunning } from "../http/attempts";
@@ -22,7 +23,7 @@ import type { ClientError } from "../model/errors";
 import { BATCH_LENGTH_MAX, BATCH_OPERATIONS_MAX } from "../model/limits";
 import { reservedMsOf, waitForCaller } from "./deadlines";
 import { type Access, Line, Lines } from "./lines";
-import { currentCaller } from "./nesting";
+import { type Caller, currentCaller } from "./nesting";
 
 /** Calls that are sent in one batch, each after the one before. */
 interface Chain {
@@ -49,7 +50,13 @@ interface Ticket {
 /** The characters that a line needs for its idempotency key, `after` and its timeout. */
 const LINE_OVERHEAD = 160;
 
-export const ANY_DEPTH = 2 ** 20;
+/** The later calls that pass a turn, because a function or a schema may be waiting for them. */
+interface Bypass {
+  readonly deeperThan: number;
+  readonly reads: boolean;
+}
+
+export const NO_BYPASS: Bypass = { deeperThan: 2 ** 20, reads: false };
 
 const NO_TURNS: readonly Turn[] = [];
 
@@ -69,14 +76,14 @@ export class Turn {
   readonly ticket: Ticket = { idempotencyKey: null };
   /** The number of functions around the call. */
   depth = 0;
+  /** The innermost of them. */
+  caller: Caller | null = null;
   /** Plain calls up to this number pass it, because a function may be waiting for them. */
   yieldsUpTo = 0;
-  /** Calls that are nested more deeply pass it. It is the least of `depthLimits`. */
-  blockedDepthMax = ANY_DEPTH;
-  /** The limits that its own function and each of its current waits impose. */
-  private depthLimits: Map<object, number> | null = null;
-  /** Reads do not wait for it, because its schema may be waiting for them. */
-  yieldsToReads = false;
+  /** The union of `bypasses`. */
+  bypass = NO_BYPASS;
+  /** What its own function or schema allows, and what each of its current waits has inherited. */
+  protected bypasses: Map<object, Bypass> | null = null;
   readonly lines: Line<Turn>[] = [];
   /** Each checks again whether a waiting call can go on. */
   waiters: (() => void)[] = [];
@@ -94,7 +101,7 @@ export class Turn {
 
   /** Whether a later call with a conflicting access must wait. */
   blocks(later: Turn): boolean {
-    return later.depth <= this.blockedDepthMax && (!this.yieldsToReads || later.isWrite);
+    return later.depth <= this.bypass.deeperThan && (!this.bypass.reads || later.isWrite);
   }
 
   /** Whether it runs no function. */
@@ -112,13 +119,20 @@ export class Turn {
     return false;
   }
 
-  /** Sets one of `depthLimits`. The calls that wait for this one inherit the result. */
-  limitDepth(cause: object, depth: number): void {
-    if (depth === (this.depthLimits?.get(cause) ?? ANY_DEPTH)) return;
-    this.depthLimits ??= new Map();
-    if (depth === ANY_DEPTH) this.depthLimits.delete(cause);
-    else this.depthLimits.set(cause, depth);
-    this.blockedDepthMax = Math.min(ANY_DEPTH, ...new Set(this.depthLimits.values()));
+  /** Sets one of `bypasses`. The calls that wait for this one inherit the result. */
+  setBypass(cause: object, bypass: Bypass): void {
+    const { deeperThan, reads } = this.bypasses?.get(cause) ?? NO_BYPASS;
+    if (bypass.deeperThan === deeperThan && bypass.reads === reads) return;
+    this.bypasses ??= new Map();
+    if (bypass === NO_BYPASS) this.bypasses.delete(cause);
+    else this.bypasses.set(cause, bypass);
+    this.bypass = [...this.bypasses.values()].reduce(
+      (all, one) => ({
+        deeperThan: Math.min(all.deeperThan, one.deeperThan),
+        reads: all.reads || one.reads,
+      }),
+      NO_BYPASS,
+    );
     this.order.wake(this);
   }
 
@@ -131,6 +145,8 @@ export class Order {
   readonly writes = new Lines<Turn>();
   /** The reads and writes of `update` and `transact`. */
   readonly functions = new Lines<Turn>();
+  /** The functions that have lost their place, or were queued after one that has. */
+  readonly stalled = new Set<Turn>();
   lastCommit: Commit = { number: 0, accesses: [], isPlain: true, next: null };
   /** The reads of all calls but `update` and `transact`, except those in `newReads`. */
   private readonly reads = new Lines<Turn>();
@@ -172,21 +188,24 @@ export class Order {
     const lines: Turn[][] = [];
     for (const access of accesses)
       this.functions.find(access, ({ turns }) => void lines.push(turns));
-    return lines.flat();
+    return lines.flat().filter(({ hasLeft }) => !hasLeft);
   }
 
   /**
    * Records which function has made a call. If that is unknown, any running function on the keys of
-   * a plain call may have, so the call and those before it pass all functions on these keys.
+   * a plain call may have, so the call and those before it pass all functions on these keys. The
+   * same holds for a stalled function, because its calls may have lost their context.
    */
   nest(turn: Turn): void {
     const caller = currentCaller();
-    if (caller === null) return;
-    if (caller !== "unknown") {
+    if (caller !== null && caller !== "unknown") {
+      turn.caller = caller;
       turn.depth = caller.depth + 1;
       caller.onNestedCall();
-    } else if (turn.isPlain) {
-      const running = this.functionsOn(turn.accesses).filter(({ isRunning }) => isRunning);
+    } else if (turn.isPlain && (caller === "unknown" || this.stalled.size > 0)) {
+      const running = this.functionsOn(turn.accesses).filter(
+        (one) => one.isRunning && (caller === "unknown" || this.stalled.has(one)),
+      );
       if (running.length === 0) return;
       this.afterMicrotasks(() => {
         if (!running.some(({ isRunning }) => isRunning)) return;
@@ -218,21 +237,22 @@ export class Order {
   /** Waits for the schemas of a call. They may read its keys, so reads overtake a slow one. */
   async waitForSchemas<Result>(turn: Turn, validating: Promise<Result>): Promise<Result> {
     try {
-      return await waitForCaller(this.calls.runtime, turn.deadline, validating, "a schema", () => {
-        turn.yieldsToReads = true;
-        this.wake(turn);
-      });
+      return await waitForCaller(this.calls.runtime, turn.deadline, validating, "a schema", () =>
+        turn.setBypass(turn, { ...NO_BYPASS, reads: true }),
+      );
     } finally {
-      turn.yieldsToReads = false;
+      turn.setBypass(turn, NO_BYPASS);
     }
   }
 
   leave(turn: Turn): void {
     if (!this.functions.isEmpty && turn.isPlain && turn.isWrite) this.recordCommit(turn);
+    if (!turn.isPlain) this.stalled.delete(turn);
     turn.hasLeft = true;
     turn.chain = null;
     // A line can hold the turn for a while, which must not retain its value or other turns.
     turn.measure = null;
+    turn.caller = null;
     turn.followed = NO_TURNS;
     for (const line of turn.lines) line.onLeft();
     this.wake(turn);
@@ -270,7 +290,7 @@ export class Order {
       let isOver = false;
       const finish = (isReleased: boolean) => {
         isOver = true;
-        turn.limitDepth(check, ANY_DEPTH);
+        turn.setBypass(check, NO_BYPASS);
         cancelTimer();
         stopListening();
         resolve(isReleased);
@@ -284,7 +304,7 @@ export class Order {
       const stopListening = onAbort(runtime, deadline.signal, () => finish(false));
       const waitFor = (blocker: Turn) => {
         blocker.waiters.push(check);
-        turn.limitDepth(check, blocker.blockedDepthMax);
+        turn.setBypass(check, blocker.bypass);
       };
       const check = () => {
         if (isOver) return;

@@ -30,7 +30,7 @@ export async function runFunctionProgram(connect, seed, limitMs) {
     tx.set(key, (item?.value ?? 0) + 1);
   };
 
-  /** A body writes only the key of its depth, or it would conflict with its function for ever. */
+  /** A body awaits only writes of the key of its depth, or its function could never commit. */
   function drawBody(depth) {
     const [key, own] = [pick(keys), `depth/${depth}`];
     const inner = depth < 2 ? drawBody(depth + 1) : async () => {};
@@ -48,18 +48,33 @@ export async function runFunctionProgram(connect, seed, limitMs) {
     ]);
   }
 
+  const unawaited = [];
+  /** Returns a body that starts a function on `key` in every run, and then awaits other work. */
+  function drawStarter(key) {
+    const start = pick([
+      () => update(key, async () => {}),
+      () => counted(key, client.transact(add(key, key, async () => {}))),
+    ]);
+    return () => {
+      unawaited.push(Promise.allSettled([start()]));
+      return sleep(limitMs / 4);
+    };
+  }
+
   const calls = Array.from({ length: CALLS_PER_PROGRAM }, () => {
     const [key, read, body] = [pick(keys), pick(keys), drawBody(1)];
     return pick([
       () => counted(key, client.increment(key)),
       () => client.getMany([key, read]),
       () => update(key, body),
+      () => update(key, drawStarter(key)),
       () => counted(key, client.transact(add(key, read, body))),
       () => client.transact((tx) => tx.get(read).then(body)),
     ])();
   });
   outside.count = client.count("");
   const results = await Promise.allSettled([...calls, outside.count]);
+  results.push(...(await Promise.all(unawaited)).flat());
   const failures = results.flatMap(({ reason }, at) => (reason ? `call ${at}: ${reason}` : []));
   for (const [key, count] of expected) {
     const stored = (await client.get(key))?.value ?? 0;

@@ -1,5 +1,6 @@
 /** The calls of one client take effect in the order in which they were made. */
 import { describe, expect, spyOn, test } from "bun:test";
+import { AsyncResource } from "node:async_hooks";
 import { type ClientOptions, createClient, JsonText } from "../../../src/client";
 import {
   BATCH_OPERATIONS_MAX,
@@ -346,7 +347,7 @@ describe("update and transact", () => {
     expect(network.now).toBeLessThan(FUNCTION_TURN_MS_MAX);
   });
 
-  test("a nested update passes its function, which runs again", async () => {
+  test("a function that awaits an update of its own key loses its place", async () => {
     const { all, client, network } = setUp();
     let inner: Promise<number> | undefined;
     const outer = client.update<number>("n", async (count = 0) => {
@@ -355,7 +356,72 @@ describe("update and transact", () => {
       return count + 1;
     });
     expect(await all([outer])).toEqual([11]);
-    expect(network.now).toBeLessThan(FUNCTION_TURN_MS_MAX);
+    expect(network.now).toBeLessThan(2 * FUNCTION_TURN_MS_MAX);
+  });
+
+  test("many functions that each await an update of their key once all complete", async () => {
+    const { all, client, read } = setUp();
+    const inner = [];
+    const change =
+      (at: number) =>
+      async (count = 0) => {
+        inner[at] ??= client.update("n", (other = 0) => other + 1);
+        await inner[at];
+        return count + 1;
+      };
+    await all(upTo(30).map((at) => client.update("n", change(at))));
+    expect(await read("n")).toBe(60);
+  });
+
+  describe.each(["update", "transact"])("an unawaited %s of a function's key", (kind) => {
+    test.each([
+      [1, 0],
+      [10, 0],
+      [1, 400],
+      [1, 700],
+    ])("follows %d functions that start it after %d ms", async (count, delayMs) => {
+      const { all, client, read, sleep } = setUp();
+      const start = async () => {
+        await (kind === "update" ? client.update("n", (n = 0) => n + 1) : client.transact(add));
+      };
+      const started = [];
+      const work = async () => {
+        await sleep(delayMs);
+        started.push(start());
+        await Promise.all([read("n"), sleep(200)]);
+      };
+      const change = (n = 0) => work().then(() => n + 1);
+      expect(await all(upTo(count).map(() => client.update("n", change)))).toEqual(upTo(count));
+      await all([...started, client.transact((tx) => add(tx).then(work))]);
+      await all(started);
+      expect(await read("n")).toBe(2 * count + 2);
+    });
+  });
+
+  test.each(["update", "transact"])("%s keeps up if its reads lose their context", async (kind) => {
+    const { all, client, read, sleep } = setUp();
+    const load = AsyncResource.bind(() => sleep(5).then(() => read("n")));
+    const start = () =>
+      kind === "update"
+        ? client.update("n", (count = 0) => load().then(() => count + 1))
+        : client.transact((tx) =>
+            tx
+              .get("n")
+              .then(load)
+              .then(() => add(tx)),
+          );
+    const results = await all(upTo(100).map((at) => sleep(100 * at).then(start)));
+    expect(results.flatMap((one, at) => (one instanceof Error ? `${at}: ${one}` : []))).toEqual([]);
+    expect(await read("n")).toBe(100);
+  });
+
+  test("a schema can read its key late while other writes wait for its call", async () => {
+    const { all, client, sleep } = setUp();
+    const validate = (value: unknown) =>
+      sleep(10).then(() => client.get("n").then(() => ({ value })));
+    const checked = client.namespace("", { schema: { "~standard": { validate } } });
+    const calls = [checked.set("n", 5), client.update("n", (n) => 2 * n), client.increment("n")];
+    expect(await all(calls)).toMatchObject([{ revision: 1 }, 10, 11]);
   });
 
   test("nested transactions on a shared key wait for no time limit", async () => {
@@ -457,6 +523,18 @@ describe("update and transact", () => {
         return { nested };
       };
       expect(await all([client.transact(work).then(({ nested }) => nested)])).toEqual([2]);
+    });
+
+    test("an unawaited update follows a transaction with several reads", async () => {
+      const { all, network } = setUp();
+      const client = slowClient(network);
+      const work = async (tx) => {
+        await add(tx);
+        const nested = client.update("n", (count = 0) => 10 * count);
+        for (const key of ["a", "b", "c"]) await tx.get(key);
+        return { nested };
+      };
+      expect(await all([client.transact(work).then(({ nested }) => nested)])).toEqual([10]);
     });
 
     test("transactions with several reads complete on a hot key", async () => {
