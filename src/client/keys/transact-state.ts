@@ -17,7 +17,7 @@ import { web } from "../../base/web-globals";
 import { parseValue } from "../arguments/storable";
 import type { TtlOptions } from "../arguments/ttl";
 import { invalidRequestError, unsentError } from "../http/error-mapping";
-import { isClientError } from "../model/errors";
+import { BalsaError, isClientError } from "../model/errors";
 import type { KeyValue } from "../model/responses";
 import type { NewValue, StoredValue } from "../model/values";
 import type { FunctionTurn } from "../order/function-turn";
@@ -239,14 +239,15 @@ export class TransactionState {
     this.assertOpen();
     this.turn.use(keyAccess(key, true));
     let isAwaited = false;
-    const result = Promise.resolve(this.pending.get(key)).then(async () => {
+    const run = async (): Promise<Result> => {
       const [item = null] = await this.readMany([key]);
       const applying = apply(item);
       const applied = applying instanceof Promise ? await applying : applying;
       if (this.pending.get(key) === result) this.pending.delete(key);
       if (isAwaited) this.noteActivity();
       return applied;
-    });
+    };
+    const result = Promise.resolve(this.pending.get(key)).then(run).catch(notApplied);
     // If the function does not await it, `settle` reports the failure.
     result.catch(() => {});
     this.pending.set(key, result);
@@ -305,6 +306,12 @@ export class TransactionState {
     if (this.phase !== "closed") return;
     throw invalidRequestError("the transaction has ended; await all its calls inside the function");
   }
+}
+
+/** A read has no outcome, but a change whose read fails has not sent its commit. */
+function notApplied(error: unknown): never {
+  if (!isClientError(error) || error.facts.outcome !== null) throw error;
+  throw new BalsaError(error.code, { ...error.facts, outcome: "not_applied" });
 }
 
 /** Returns a copy, so that a caller who mutates a value does not affect later reads. */

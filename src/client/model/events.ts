@@ -13,7 +13,7 @@ interface EventOf<Source extends string, Type extends string> {
 }
 
 /** The types of events about one job. */
-export type JobEventType = "started" | "completed" | "postponed" | "failed" | "dead" | "abandoned";
+export type JobEventType = "started" | "completed" | "failed" | "dead" | "abandoned";
 
 /** An event of background work. `retrying` means that a request failed and the work continues. */
 export type ClientEvent =
@@ -23,7 +23,11 @@ export type ClientEvent =
   | EventOf<"watch", "retrying">
   | EventOf<"mirror", "synced" | "retrying" | "invalid" | "listener_failed">
   | EventOf<"worker", "joined" | "retrying" | "lost">
-  | (EventOf<"job", JobEventType> & { readonly job: { id: string; attempt: number } });
+  | (EventOf<"job", JobEventType> & {
+      readonly job: { id: string; attempt: number };
+      /** The delay, if a `completed` attempt has postponed its job. */
+      readonly postponedMs?: number;
+    });
 
 export interface EventOptions {
   /** Receives the progress and the failures of background work. */

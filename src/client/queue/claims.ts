@@ -98,6 +98,13 @@ const HINT_PAUSE_MS = 60_000;
 export class ClaimStore extends QueueStore {
   private hintsResumeAtMs = Number.NEGATIVE_INFINITY;
 
+  /** Returns whether `move` is known to work. An endpoint that announces nothing gets a trial. */
+  checkMove(options: CallOptions): boolean {
+    const { move } = this.client.calls.supportOf();
+    if (!move.isConfirmed) move.tryInBackground(() => this.probeMove(options));
+    return move.isConfirmed;
+  }
+
   /** Returns the first `size` ready jobs and the first `size` delayed ones. */
   async readHead(size: number, options: CallOptions): Promise<Head> {
     const { results, revision } = await this.client.txn({ then: this.listHead(size) }, options);
@@ -158,7 +165,7 @@ export class ClaimStore extends QueueStore {
   }
 
   /** Returns if the cluster supports `move`, and throws otherwise. It changes nothing. */
-  async probeMove(options: CallOptions): Promise<void> {
+  private async probeMove(options: CallOptions): Promise<void> {
     const unreached = { move: this.key("ready"), to: this.key("active"), limit: 1 };
     const { calls } = this.client;
     // A refusal would use up a slot of the client's session, so this has a random key.

@@ -16,7 +16,6 @@ import {
   type WaitingEntry,
   type Wanted,
 } from "./claims";
-import { ClusterLimits } from "./cluster-limits";
 import { type Held, HeldClaims } from "./held-claims";
 import type { JobRunner } from "./job-runner";
 import { onFailure, type WorkerSession } from "./worker-session";
@@ -34,7 +33,6 @@ export class Dispatcher {
   private readonly runtime: ClientRuntime;
   private readonly bounds: CallOptions;
   private readonly backlog: Backlog;
-  private readonly limits: ClusterLimits;
   /** Workers whose claims must be recovered. Null stands for any worker. */
   private readonly deadWorkers = new Set<string | null>();
   private isRecovering = false;
@@ -62,7 +60,6 @@ export class Dispatcher {
     this.runtime = store.client.calls.runtime;
     this.bounds = { signal };
     this.held = new HeldClaims(runner, onChange);
-    this.limits = new ClusterLimits(store, signal);
     this.backlog = new Backlog(store, {
       concurrency: runner.settings.concurrency,
       mayRun: (entry) => this.mayRun(entry),
@@ -86,7 +83,7 @@ export class Dispatcher {
   /** Runs until the session ends, and throws the reason. */
   async run(): Promise<never> {
     const { session, store } = this;
-    this.limits.checkMove();
+    store.checkMove(this.bounds);
     session.follow([store.key("workers"), store.key("active", `${session.id}/`)], {
       onStart: () => this.onWatchStarted(),
       onChanged: (update) => this.onChanged(update),
@@ -178,7 +175,11 @@ export class Dispatcher {
       const isRefused = isClientError(error) && error.facts.outcome === "not_applied";
       if (isRefused) this.mayHaveClaimed = mayHaveClaimed;
       else for (const [one] of finished) one.mayHaveEnded = true;
-      if (isRefused && this.limits.lowerAfter(error, operations)) return;
+      // A worker's transactions are valid, except for their size.
+      const isTooLarge = isRefused && ["invalid_request", "too_large"].includes(error.code);
+      if (isTooLarge && operations > OPERATIONS.ending) {
+        return this.store.client.calls.supportOf(error.facts.endpoint).recordTooLarge(operations);
+      }
       // A dead letter that is sent alone is shortened until it fits, so there is no need to wait.
       const hasLetter = endings.some(({ disposition }) => disposition.type === "dead");
       const canShorten = hasLetter && !this.hasFailed && isClientError(error, "out_of_space");
@@ -203,8 +204,8 @@ export class Dispatcher {
   }
 
   private planExchange() {
-    const { backlog, held, limits } = this;
-    const { operationsMax } = limits;
+    const { backlog, held, store } = this;
+    const operationsMax = Math.max(OPERATIONS.ending, store.client.calls.supportOf().operationsMax);
     let finished = [...held.finished];
     if (this.hasFailed) {
       // Completions only delete, so they succeed where other writes are refused.
@@ -220,7 +221,8 @@ export class Dispatcher {
     const left = operationsMax - operations;
     const hasHead = left >= OPERATIONS.head + OPERATIONS.conditions;
     const forHead = hasHead ? OPERATIONS.head : 0;
-    let wanted = backlog.choose({ slots, operations: left - forHead, canMove: limits.checkMove() });
+    const canMove = store.checkMove(this.bounds);
+    let wanted = backlog.choose({ slots, operations: left - forHead, canMove });
     if (wanted === null && operations === 0) wanted = backlog.chooseOne();
     operations += forHead + operationsOf(wanted);
     return { finished, operations, wanted, headSize: hasHead ? backlog.headSize : 0 };

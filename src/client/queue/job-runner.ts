@@ -74,16 +74,27 @@ export class JobRunner {
   }
 
   /** Reports an outcome that the cluster has recorded. */
-  reportEnd(claim: Claim, { disposition: { type }, failed }: Outcome): void {
-    this.report(type === "released" || type === "missing" ? "abandoned" : type, claim, failed);
+  reportEnd(claim: Claim, { disposition, failed }: Outcome): void {
+    const { type } = disposition;
+    if (type === "postponed") this.report("completed", claim, null, disposition.delayMs);
+    else this.report(type === "released" || type === "missing" ? "abandoned" : type, claim, failed);
   }
 
-  report(type: JobEventType, claim: Claim, failed: Outcome["failed"]): void {
+  report(type: JobEventType, claim: Claim, failed: Outcome["failed"], postponedMs?: number): void {
     const { id, attempts: attempt } = claim;
     const cause = failed ? `: ${messageOf(failed.error)}` : "";
-    const message = `job ${id}, attempt ${attempt}${cause}`;
+    const postponed = postponedMs !== undefined && { postponedMs };
+    const message = `job ${id}, attempt ${attempt}${postponed ? ": postponed" : cause}`;
     const { name } = this.store;
-    this.emit({ source: "job", type, name, message, job: { id, attempt }, ...failed });
+    this.emit({
+      source: "job",
+      type,
+      name,
+      message,
+      job: { id, attempt },
+      ...failed,
+      ...postponed,
+    });
   }
 
   private afterFailure({ attempts }: Claim, error: unknown, isSuspect = false): Outcome {

@@ -7,7 +7,7 @@ import { traceCalls } from "../calls/tracing";
 import type { CallOptions } from "../http/call";
 import { invalidRequestError } from "../http/error-mapping";
 import { RevisionReader } from "../keys/revision-reader";
-import { BalsaError, isClientError } from "../model/errors";
+import { isClientError } from "../model/errors";
 import type { Storable, StoredValue } from "../model/values";
 import { prefixAccess } from "../order/lines";
 import { ClaimStore } from "./claims";
@@ -163,7 +163,7 @@ export class Queue<Value = StoredValue, Input = Value> {
   async reschedule(id: string, options: RescheduleOptions & CallOptions): Promise<boolean> {
     this.store.client.calls.checkOptions("queue.reschedule", options);
     const { delayMs } = options;
-    return this.transact(options, (queue) => queue.reschedule(id, { delayMs }).catch(notApplied));
+    return this.transact(options, (queue) => queue.reschedule(id, { delayMs }));
   }
 
   /**
@@ -175,7 +175,7 @@ export class Queue<Value = StoredValue, Input = Value> {
    */
   async cancel(id: string, options: CallOptions = {}): Promise<boolean> {
     this.store.client.calls.checkOptions("queue.job", options);
-    return this.transact(options, (queue) => queue.cancel(id).catch(notApplied));
+    return this.transact(options, (queue) => queue.cancel(id));
   }
 
   /**
@@ -288,12 +288,6 @@ export class DeadLetters {
 
   private async resolve(id: string, action: "retry" | "remove", options: CallOptions) {
     this.store.client.calls.checkOptions("deadLetters", options);
-    return this.transact(options, (queue) => queue.resolveDead(id, action).catch(notApplied));
+    return this.transact(options, (queue) => queue.resolveDead(id, action));
   }
-}
-
-/** A read has no outcome, but a change whose read fails has not sent its commit. */
-function notApplied(error: unknown): never {
-  if (!isClientError(error) || error.facts.outcome !== null) throw error;
-  throw new BalsaError(error.code, { ...error.facts, outcome: "not_applied" });
 }

@@ -3,7 +3,6 @@ import { Mirror } from "../../../src/client/keys/mirror";
 import type { Operation, Txn } from "../../../src/client/keys/txn";
 import { Backlog } from "../../../src/client/queue/backlog";
 import { ClaimStore, type Ending } from "../../../src/client/queue/claims";
-import { ClusterLimits } from "../../../src/client/queue/cluster-limits";
 import { HeldClaims } from "../../../src/client/queue/held-claims";
 import { JobRunner } from "../../../src/client/queue/job-runner";
 import { WorkerSession } from "../../../src/client/queue/worker-session";
@@ -90,7 +89,7 @@ const editingSteps = (countCall: () => void, edit: (step: Operation) => Operatio
 
 /** Changes the claims by conditions, which a worker then uses as it does below level 6. */
 const editingClaims = (countCall: () => void, edit: (claim: Txn) => Txn) => [
-  replace(ClusterLimits.prototype, "checkMove", () => () => false),
+  replace(ClaimStore.prototype, "checkMove", () => () => false),
   editingSteps(countCall, (step) => ("if" in step ? edit(step) : step)),
 ];
 

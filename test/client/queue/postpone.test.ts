@@ -28,12 +28,12 @@ test.each([
 test("keeps the ID and the value, and writes a hint even at the lowest limits", () => {
   using stage = startStage({ txnOperationsMax: 2, requestBytesMax: 1024 });
   const { client, cluster, queue, requests, settle } = stage;
-  const types: string[] = [];
-  const onEvent = ({ source, type }) => source === "job" && types.push(type);
+  const events: unknown[] = [];
+  const onEvent = (event) => event.source === "job" && events.push(event);
   settle(queue.add(1, { id: "a" }));
   settle(queue.work((job) => job.postpone({ delayMs: HOUR }), { onEvent }));
   cluster.run(500);
-  expect(types).toEqual(["started", "postponed"]);
+  expect(events).toMatchObject([{ type: "started" }, { type: "completed", postponedMs: HOUR }]);
   expect(settle(queue.add(2, { id: "a" })).added).toBe(false);
   requests.length = 0;
   expect(settle(queue.get("a"))).toMatchObject({ state: "delayed", value: 1, attempts: 0 });
