@@ -154,11 +154,11 @@ export class Roster implements Module {
   }
 
   #check(): void {
-    const { changes, clock, host, view } = this.#options;
+    const { changes, clock, host } = this.#options;
     if (!this.#isRecent(this.#checkedMs)) this.#resumedMs = clock.nowMs();
     this.#checkedMs = clock.nowMs();
     const members = host.isServing ? membersOf(host.configuration) : [];
-    const absent = members.filter(({ id }) => !view.isHealthy(id) && !view.isConnected(id));
+    const absent = members.filter(({ id }) => this.isAbsent(id));
     const since = this.#absentSinceMs;
     this.#absentSinceMs = new Map(absent.map(({ id }) => [id, since.get(id) ?? clock.nowMs()]));
     if (!this.supportsNames || changes.inFlight > 0) return;
@@ -174,6 +174,14 @@ export class Roster implements Module {
     const { id, name } = obsolete;
     const message = `removed ${name} (node ${id}): it is absent, and no running member lists it`;
     this.#submit({ kind: "remove", id, force: false }, message);
+  }
+
+  /** A new member cannot start before its admission is committed, however long that takes. */
+  private isAbsent(id: NodeId): boolean {
+    const { host, view } = this.#options;
+    if (view.isHealthy(id) || view.isConnected(id)) return false;
+    const { configuration } = configurationAt(host.context, host.context.commitIndex);
+    return membersOf(configuration).some((member) => member.id === id);
   }
 
   /** A member stays while any peer list has its name, so a stale list cannot remove it. */

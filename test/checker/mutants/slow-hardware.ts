@@ -1,5 +1,6 @@
 /** Clusters with default flags on slow hardware, and bugs that mistake slow for dead. */
 import { createHash } from "node:crypto";
+import { Roster } from "../../../src/actors/enrollment/roster";
 import { ProgressMonitor } from "../../../src/actors/health/progress-monitor";
 import { defaultLimits } from "../../../src/actors/limits";
 import { NodeActor } from "../../../src/actors/node.actor";
@@ -13,9 +14,11 @@ import { receiveEntries } from "../../../src/machines/raft/follower";
 import { countBytesAsContact, hasCommittedInTerm } from "../../../src/machines/raft/leader";
 import { hasHeardQuorum } from "../../../src/machines/raft/leadership";
 import { advanceCatchUp, promoteLearners } from "../../../src/machines/raft/membership";
+import { membersOf, type NodeId } from "../../../src/model/types";
 import { inspect } from "../../support/inspect";
 import {
   ELECTED_BY_MAJORITY,
+  ENROLLMENT,
   LEARNERS_PROMOTED,
   MATCH_INDEX,
   PROGRESS,
@@ -171,6 +174,21 @@ export function promoteUnderWrites({ demand, kit, run }: Stage, writesMax: numbe
   demand(LEARNERS_PROMOTED, () => areVoters(run, kit.nodes), 0);
 }
 
+/** No member lists the fourth node, and its admission takes longer than a member may be absent. */
+const slowAdmission = onSlowHardware({ syncMs: 5000 }, 3, ({ demand, kit, run }) => {
+  const on = kit.leader();
+  const newcomer = run.recruit();
+  if (newcomer === null) throw new Error("a fourth host");
+  newcomer.peers = kit.nodes;
+  for (let writes = 0; writes < 100 && !areVoters(run, kit.nodes); writes++) {
+    kit.set("key", `${writes}`, { on, timeoutMs: 30_000 });
+    kit.run(100);
+    if (writes === 0) kit.boot(newcomer);
+    kit.run(900);
+  }
+  demand(ENROLLMENT, () => areVoters(run, kit.nodes) && newcomer.id === 4, 0);
+});
+
 /** The first of two chunks takes longer than the timeout of a transfer. */
 const slowChunk = onSlowHardware({ bytesPerMs: MEGABIT / 4 }, 3, ({ demand, kit, run }) => {
   const { setup } = run.scenario;
@@ -189,6 +207,25 @@ const slowChunk = onSlowHardware({ bytesPerMs: MEGABIT / 4 }, 3, ({ demand, kit,
 });
 
 export const slowHardwareMutants: readonly Mutant[] = [
+  {
+    id: "absent-before-admission",
+    bug: "A new member counts as absent while its admission commits, and is removed again.",
+    source: "ours: a node on slow disks joined and was removed forever",
+    caughtBy: [ENROLLMENT],
+    patches: (countCall) => [
+      replace<(id: NodeId) => boolean>(
+        Roster.prototype,
+        "isAbsent",
+        (isAbsent) =>
+          function (this: Roster, id) {
+            countCall();
+            const isAdmitted = membersOf(this.state().committed).some((one) => one.id === id);
+            return !isAdmitted || isAbsent.call(this, id);
+          },
+      ),
+    ],
+    script: { ...slowAdmission, setup: { ...slowAdmission.setup, naming: { hosts: 4 } } },
+  },
   {
     id: "first-entry-resets-backoff",
     bug: "A leader's first entry resets the backoff, so voters depose each leader before a commit.",
