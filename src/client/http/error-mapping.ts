@@ -113,11 +113,12 @@ export function invalidValue(
   key: string,
   issues: readonly SchemaIssue[],
   outcome: Outcome,
+  problem: string = "does not fit the schema",
 ): ClientError {
   const [{ message, path = [] } = { message: "no reason" }] = issues;
   const location = path.map((part) => String(typeof part === "object" ? part.key : part)).join(".");
   const reason = location === "" ? message : `${location}: ${message}`;
-  const detail = `the value of ${key} does not fit the schema: ${reason}`;
+  const detail = `the value of ${key} ${problem}: ${reason}`;
   const facts = { detail, outcome, retryable: false, endpoint: null, status: null };
   return new BalsaError("invalid_value", { ...facts, issues });
 }

@@ -7,12 +7,16 @@ import { web } from "../../base/web-globals";
 import { type StandardSchema, validated } from "../arguments/schema";
 import { parseValue, storable } from "../arguments/storable";
 import { invalidRequestError, invalidValue } from "../http/error-mapping";
+import type { ClientError, SchemaIssue } from "../model/errors";
 import type { NewValue, StoredValue } from "../model/values";
 import { describe, flatten } from "./schema-merge/contents";
 import { Merge } from "./schema-merge/merge";
 import { Origins } from "./schema-merge/origins";
 import { findComputedField, findDoubleConversion, findLostData } from "./schema-merge/refusals";
 import { Sources } from "./schema-merge/sources";
+
+const refusal = (key: string, issue: SchemaIssue): ClientError =>
+  invalidValue(key, [issue], "not_applied", "was not updated");
 
 /**
  * Returns the value to store, and what a read of it returns. `stored` is undefined for an absent
@@ -46,10 +50,10 @@ export async function applyUpdate<Value>(
     const merge = new Merge(sources, origins, before, returned);
     const next = storable(merge.run());
     const loss = findLostData(merge);
-    if (loss) throw invalidValue(key, [loss], "not_applied");
+    if (loss) throw refusal(key, loss);
     const output = await read(parseValue(next));
     const issue = findComputedField(merge, output) ?? findDoubleConversion(merge, output);
-    if (issue) throw invalidValue(key, [issue], "not_applied");
+    if (issue) throw refusal(key, issue);
     return { next, output };
   } finally {
     origins.unmark(flatten(returned));
