@@ -7,7 +7,7 @@
  *
  * A recovery changes the ID too; see `lineage.ts`.
  */
-import { isSuccessor, nextGeneration } from "./lineage";
+import { isSuccessor, nextGeneration, type Relation, relateLineages } from "./lineage";
 import { type ClusterId, clusterId } from "./types";
 
 const PROVISIONAL_PREFIX = "0".repeat(16);
@@ -29,6 +29,25 @@ export const provisionalId = (id: ClusterId): ClusterId =>
 /** `randomHex` has at least 16 digits and does not start with a zero. */
 export const finalId = (provisional: ClusterId, randomHex: string): ClusterId =>
   clusterId(randomHex.slice(0, PROVISIONAL_PREFIX.length) + getSuffix(provisional));
+
+/**
+ * The part of `relation` that needs only IDs, which is all that the store has. A provisional ID
+ * matches every ID that can be made from it. Two final IDs must be equal.
+ */
+export function relateIds(own: ClusterId, other: ClusterId): Relation {
+  const isUnfinished = isProvisional(own) || isProvisional(other);
+  const isSame = isUnfinished ? getSuffix(own) === getSuffix(other) : own === other;
+  return isSame ? "same" : relateLineages(own, other);
+}
+
+/** Whether a cluster accepts the snapshots and flags of another, which a recovery leaves behind. */
+export const INHERITS_FROM: Readonly<Record<Relation, boolean>> = {
+  same: true,
+  ancestor: true,
+  successor: false,
+  forked: false,
+  foreign: false,
+};
 
 /** A provisional id matches every id that can be made from it. Two final ids must be equal. */
 export const isSameCluster = (a: ClusterId, b: ClusterId): boolean =>

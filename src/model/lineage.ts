@@ -5,6 +5,13 @@
  *     random (12 digits) | generation (4) | lineage (8, copied from the old ID) | RECOVERED_MARK
  */
 
+/**
+ * What one history is to another. Of two with one origin, the `successor` has been through more
+ * recoveries than the `ancestor`, and `forked` ones through equally many. A `foreign` one was
+ * founded or restored separately.
+ */
+export type Relation = "same" | "ancestor" | "successor" | "forked" | "foreign";
+
 const RECOVERED_MARK = "5ec0fe5d";
 
 /** The number of recoveries since the cluster was founded or restored. */
@@ -22,6 +29,13 @@ export function nextGeneration(id: string, randomHex: string): string {
 /** Whether `later` has the origin of `earlier`, and has been through more recoveries. */
 export const isSuccessor = (later: string, earlier: string): boolean =>
   generationOf(later) > generationOf(earlier) && lineageOf(later) === lineageOf(earlier);
+
+/** Returns what `other` is to `own`, for the IDs of two different clusters. */
+export function relateLineages(own: string, other: string): Exclude<Relation, "same"> {
+  if (isSuccessor(other, own)) return "successor";
+  if (isSuccessor(own, other)) return "ancestor";
+  return generationOf(own) > 0 && lineageOf(own) === lineageOf(other) ? "forked" : "foreign";
+}
 
 /** Whether a recovery has separated two clusters of the same origin. */
 export const isSplitByRecovery = (a: string, b: string): boolean =>

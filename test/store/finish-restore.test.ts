@@ -2,7 +2,7 @@
 
 import { describe, expect, test } from "bun:test";
 import { decodeCommand, encodeCommand } from "../../src/codec/commands";
-import { finalId, isProvisional, isSameCluster, provisionalId } from "../../src/model/cluster-id";
+import { finalId, isProvisional, provisionalId } from "../../src/model/cluster-id";
 import { OWNER_LEVEL } from "../../src/model/levels";
 import {
   RESTORE_STEP,
@@ -43,13 +43,9 @@ const reload = (projection, clusterId) =>
     makeProjection: () => new KvProjection(),
   }).state;
 
-test("a provisional id matches the final ids made from it, which do not match each other", () => {
+test("a final id is not provisional", () => {
   expect([PROVISIONAL_ID, FIRST_ID].map(isProvisional)).toEqual([true, false]);
   expect(FIRST_ID).toHaveLength(32);
-  expect(isSameCluster(PROVISIONAL_ID, FIRST_ID)).toBe(true);
-  expect(isSameCluster(SECOND_ID, PROVISIONAL_ID)).toBe(true);
-  expect(isSameCluster(FIRST_ID, SECOND_ID)).toBe(false);
-  expect(isSameCluster(PROVISIONAL_ID, "c".repeat(32))).toBe(false);
 });
 
 describe("finishRestore", () => {

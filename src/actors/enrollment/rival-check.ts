@@ -6,17 +6,15 @@
  * Unlisted nodes, such as those with `--id`, are checked once a handshake with them has failed.
  */
 import { configurationOf, isRemoved } from "../../machines/raft/context";
-import { isSameCluster } from "../../model/cluster-id";
+import { type Relation, relation } from "../../machines/relation";
 import type { Rival } from "../../model/cluster-status";
 import {
-  haveForked,
   type InquiryReply,
   type ListedPeer,
   type MemberState,
   type Naming,
   peerOf,
 } from "../../model/enrollment";
-import { isSplitByRecovery } from "../../model/lineage";
 import type { Hello } from "../../model/messages";
 import { type ClusterId, membersOf, type NodeId } from "../../model/types";
 import type { Identity } from "../../store/ports";
@@ -33,6 +31,14 @@ const CHECK_MS_MIN = 2_000;
 const SIGHTINGS_MIN = 3;
 /** Bounds the inquiries that refused handshakes can cause. */
 const SUSPECTS_MAX = 16;
+
+const CAUSES: Readonly<Record<Relation, Rival["cause"] | null>> = {
+  same: null,
+  ancestor: "recovered",
+  successor: "recovered",
+  forked: "recovered",
+  foreign: "founded",
+};
 
 export interface RivalCheckOptions {
   readonly naming: Naming | null;
@@ -94,7 +100,8 @@ export class RivalCheck implements Module {
   /** A recovered cluster does not dial the nodes that it has left behind, but they dial it. */
   onHelloReceived({ clusterId, configuredAddress, naming, nodeId, peerAddress }: Hello): void {
     const address = peerAddress ?? configuredAddress;
-    if (address === null || !isSplitByRecovery(clusterId, this.#options.view.clusterId)) return;
+    const cause = CAUSES[relation(this.#options.view.clusterId, clusterId)];
+    if (address === null || cause !== "recovered") return;
     this.#suspect(
       peerOf({ id: nodeId, peerAddress: address, ...(naming && { name: naming.name }) }),
     );
@@ -159,16 +166,15 @@ export class RivalCheck implements Module {
   #findCause(other: MemberState): Rival["cause"] | null {
     const { host, roster, view } = this.#options;
     const own = roster.state();
-    if (isSplitByRecovery(own.clusterId, other.clusterId)) return "recovered";
-    if (!isSameCluster(own.clusterId, other.clusterId)) return "founded";
+    const cause = CAUSES[relation(own, other)];
+    if (cause !== null) return cause;
     // In one history, a removed member has no leader.
     if (!own.hasLeader || !other.hasLeader) return null;
     const link = view.links().find(({ peer }) => peer === other.nodeId);
     const isForked =
       isRemoved(host.context, other.nodeId) ||
       link?.refusal?.code === "removed" ||
-      link?.refusal?.code === "foreign_cluster" ||
-      haveForked(own, other);
+      link?.refusal?.code === "foreign_cluster";
     return isForked ? "recovered" : null;
   }
 }

@@ -2,9 +2,8 @@
 
 import { configurationOf, isRemoved, trustedDisk } from "../../machines/raft/context";
 import type { RaftContext } from "../../machines/raft/types";
-import { isSameCluster } from "../../model/cluster-id";
+import { relation } from "../../machines/relation";
 import { LEVEL_MAX } from "../../model/levels";
-import { isSplitByRecovery, isSuccessor } from "../../model/lineage";
 import type { Hello, Refusal } from "../../model/messages";
 import { type Address, type ClusterId, membersOf, type StartId } from "../../model/types";
 import type { Identity } from "../../store/ports";
@@ -109,10 +108,8 @@ export class Handshake {
       const detail = `${peer} uses protocol ${version}, node ${nodeId} uses ${PROTOCOL_VERSION}`;
       return { code: "protocol_version", detail };
     }
-    if (!isSameCluster(hello.clusterId, clusterId) && !this.#wasRemovedByRecovery(hello)) {
-      const cause = isSplitByRecovery(hello.clusterId, clusterId)
-        ? "`balsa recover` has split them"
-        : "they were not founded with the same --cluster, --cluster-token and backup";
+    const cause = this.#explainOtherCluster(hello);
+    if (cause !== null) {
       const detail =
         `${peer} belongs to cluster ${hello.clusterId}, ` +
         `node ${nodeId} to ${clusterId}: ${cause}`;
@@ -166,16 +163,22 @@ export class Handshake {
     return isNamed || members.some(({ name }) => name !== undefined);
   }
 
-  /**
-   * Such a peer is refused as removed, which stops it before it can form a rival cluster. Once a
-   * rival has formed, it may have writes of its own, so only the operator may stop its nodes.
-   */
-  #wasRemovedByRecovery({ clusterId, nodeId }: Hello): boolean {
-    return (
-      isSuccessor(this.#clusterId(), clusterId) &&
-      isRemoved(this.#context(), nodeId) &&
-      !this.#isRivalActive(clusterId)
-    );
+  /** Returns why the peer is refused as a node of another cluster, or null. */
+  #explainOtherCluster({ clusterId, nodeId }: Hello): string | null {
+    const split = "`balsa recover` has split them";
+    switch (relation(this.#clusterId(), clusterId)) {
+      case "same":
+        return null;
+      case "ancestor":
+        // Refusing the peer as removed stops it before it can form a rival cluster. A rival that
+        // has formed may have writes of its own, so only the operator may stop its nodes.
+        return isRemoved(this.#context(), nodeId) && !this.#isRivalActive(clusterId) ? null : split;
+      case "successor":
+      case "forked":
+        return split;
+      case "foreign":
+        return "they were not founded with the same --cluster, --cluster-token and backup";
+    }
   }
 
   /**

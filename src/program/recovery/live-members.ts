@@ -5,15 +5,23 @@ import type { StreamNetwork } from "../../actors/links/stream";
 import { formatList } from "../../actors/runtime/phrases";
 import type { CertificatePaths } from "../../base/certificates";
 import { majority } from "../../machines/raft/context";
-import { isSameCluster } from "../../model/cluster-id";
+import { type Relation, relation } from "../../machines/relation";
 import { type InquiryReply, type ListedPeer, peerOf } from "../../model/enrollment";
-import { isSplitByRecovery } from "../../model/lineage";
 import { type ClusterId, type Configuration, type Member, membersOf } from "../../model/types";
 import { bunClock } from "../../platform/clock";
 import { openCertificates } from "../../platform/net/certificate-files";
 import { tcpNetwork } from "../../platform/net/tcp";
 
 const TIMEOUT_MS = 3_000;
+
+/** Whose leader and whose vote make a recovery needless. Another survivor may be recovered. */
+const COUNTS_AS: Readonly<Record<Relation, { leader: boolean; voter: boolean }>> = {
+  same: { leader: true, voter: true },
+  ancestor: { leader: true, voter: false },
+  successor: { leader: true, voter: false },
+  forked: { leader: true, voter: false },
+  foreign: { leader: false, voter: false },
+};
 
 /** Returns the reply from a peer port, or null if it accepts no connection. */
 export type Probe = (from: ListedPeer, to: ListedPeer) => Promise<InquiryReply | null>;
@@ -40,11 +48,10 @@ export async function checkLiveMembers(
   const running = replies.flatMap(({ member, reply }) =>
     reply?.kind === "member" ? { member, reply } : [],
   );
-  // Another survivor may already have been recovered.
-  const isRelated = (id: ClusterId) =>
-    isSameCluster(id, clusterId) || isSplitByRecovery(id, clusterId);
   const led = running
-    .filter(({ reply }) => reply.hasLeader && isRelated(reply.clusterId))
+    .filter(
+      ({ reply }) => reply.hasLeader && COUNTS_AS[relation(clusterId, reply.clusterId)].leader,
+    )
     .map(({ member }) => label(member));
   if (led.length > 0) {
     return (
@@ -58,7 +65,7 @@ export async function checkLiveMembers(
     members.length > 0 && ownVotes + members.length >= majority(configuration.voters.length);
   // Another node may have taken a voter's address.
   const voters = running
-    .filter(({ reply }) => isSameCluster(reply.clusterId, clusterId))
+    .filter(({ reply }) => COUNTS_AS[relation(clusterId, reply.clusterId)].voter)
     .filter(({ reply }) => reply.mayVote !== false)
     .filter(({ member, reply }) => votes(member) && reply.nodeId === member.id)
     .filter(({ member, reply }) => reply.diskId === (member.diskId ?? reply.diskId))

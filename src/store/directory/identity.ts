@@ -4,7 +4,7 @@ import { MalformedError } from "../../codec/byte-reader";
 import { encodeRecordPayload, type Field } from "../../codec/byte-writer";
 import { configurationField, readConfiguration } from "../../codec/configurations";
 import { packFields, unpackFields } from "../../codec/field-types";
-import { continuesCluster } from "../../model/cluster-id";
+import { INHERITS_FROM, relateIds } from "../../model/cluster-id";
 import { FatalError, StartupError } from "../../model/errors";
 import {
   type Address,
@@ -107,7 +107,7 @@ export function checkIdentity(
     );
   }
   const claimedId = claimedClusterId(stored, claimed);
-  if (claimedId && !continuesCluster(stored.clusterId, claimedId)) {
+  if (claimedId && !INHERITS_FROM[relateIds(stored.clusterId, claimedId)]) {
     throw new StartupError(
       "wrong_cluster",
       `${directory} belongs to cluster ${stored.clusterId}, not to ${claimedId}: pass ` +

@@ -8,7 +8,7 @@ import { crc32 } from "../../base/crc32";
 import { ByteReader, MalformedError } from "../../codec/byte-reader";
 import { RECORD_HEADER_BYTES } from "../../codec/byte-writer";
 import type { Alarm } from "../../model/alarm";
-import { continuesCluster } from "../../model/cluster-id";
+import { INHERITS_FROM, relateIds } from "../../model/cluster-id";
 import { CLUSTER_ID_LEVEL } from "../../model/levels";
 import { parseSessionKey } from "../../model/session";
 import type { ClusterId, Key, LogIndex, SnapshotInfo, Term } from "../../model/types";
@@ -192,7 +192,7 @@ export class SnapshotLoader {
 
   #check(head: SnapshotHead): SnapshotHead {
     const { clusterId, lastIndex, lastTerm } = this.#options.expected;
-    if (clusterId !== undefined && !continuesCluster(clusterId, head.clusterId)) {
+    if (clusterId !== undefined && !INHERITS_FROM[relateIds(clusterId, head.clusterId)]) {
       fail(`it belongs to cluster ${head.clusterId}, not to ${clusterId}`);
     }
     const isExpected =
