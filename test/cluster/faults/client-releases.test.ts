@@ -24,8 +24,11 @@ for (const release of ["1af1e7d", "4238fe7"]) {
       });
       try {
         const released = await import(join(folder, "src/client/index.ts"));
-        const before = await completedPrograms(released.createClient, server.url, firstSeed, count);
-        const now = await completedPrograms(createClient, server.url, firstSeed, count);
+        // In 0.3.0, an unawaited update of a function's key makes it conflict until it times out.
+        const run = (create) =>
+          completedPrograms(create, server.url, firstSeed, count, release !== "1af1e7d");
+        const before = await run(released.createClient);
+        const now = await run(createClient);
         expect(before.length).toBeGreaterThan(count);
         expect(before.filter((program) => !now.includes(program))).toEqual([]);
       } finally {
