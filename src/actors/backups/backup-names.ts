@@ -35,11 +35,16 @@ const COMPACT_TIME = /^(....)(..)(..)T(..)(..)(..)Z$/;
 /** The start of the names of all backups. */
 export const NAME_START = "balsa-";
 
+/** The part of a cluster's ID that is in the names of its backups. */
+export const shortId = (cluster: ClusterId): string => cluster.slice(0, 16);
+
 /** The start of the names of one cluster's backups. */
-export const namePrefix = (cluster: ClusterId): string => `${NAME_START}${cluster.slice(0, 16)}-`;
+export const namePrefix = (cluster: ClusterId): string => `${NAME_START}${shortId(cluster)}-`;
 
 export const isBehind = (state: BackupPosition, backup: BackupPosition): boolean =>
   state.revision < backup.revision || state.lastIndex < backup.lastIndex;
+
+export const toWholeSeconds = (wallMs: number): number => Math.floor(wallMs / 1000) * 1000;
 
 /** Names the backup that follows `newest`. */
 export function nextBackup(
@@ -52,7 +57,7 @@ export function nextBackup(
   const continues = newest !== null && !isBehind({ lastIndex, revision }, newest);
   const series = continues ? newest.series : (newest?.series ?? 0) + 1;
   const sequence = continues ? newest.sequence + 1 : 1;
-  const wallMs = Math.floor(nowWallMs / 1000) * 1000;
+  const wallMs = toWholeSeconds(nowWallMs);
   const time = new Date(wallMs).toISOString().replaceAll(/[-:]|\.000/g, "");
   const order = `${String(series).padStart(2, "0")}-${String(sequence).padStart(6, "0")}`;
   const suffix = writer === null ? "" : `-w${writer}`;
@@ -61,7 +66,7 @@ export function nextBackup(
 }
 
 /** Parses the start of a name. The result has the name without any further suffix. */
-function parseName(text: string): StoredBackup | null {
+export function parseName(text: string): StoredBackup | null {
   const [name, series, sequence, time = "", revision, lastIndex, writer] = FIELDS.exec(text) ?? [];
   const wallMs = Date.parse(time.replace(COMPACT_TIME, "$1-$2-$3T$4:$5:$6Z"));
   if (name === undefined || Number.isNaN(wallMs)) return null;
@@ -129,7 +134,7 @@ export interface ListedBackup extends StoredBackup {
 
 /**
  * Returns the backups of all clusters, newest first. Only clocks can order different clusters, so
- * the clusters are sorted by the time of their newest backup.
+ * the clusters are sorted by the time of their newest backup, and then by its revision.
  */
 export function findAllBackups(names: readonly string[]): readonly ListedBackup[] {
   const listed = findBackups(names).map((backup) => ({
@@ -138,9 +143,40 @@ export function findAllBackups(names: readonly string[]): readonly ListedBackup[
   }));
   return [...new Set(listed.map(({ cluster }) => cluster))]
     .map((cluster) => listed.filter((backup) => backup.cluster === cluster))
-    .sort(([a], [b]) => (b?.wallMs ?? 0) - (a?.wallMs ?? 0))
+    .sort(
+      ([a], [b]) => (b?.wallMs ?? 0) - (a?.wallMs ?? 0) || (b?.revision ?? 0) - (a?.revision ?? 0),
+    )
     .flat();
 }
+
+/** Returns the newest backup of each other cluster, from the result of `findAllBackups`. */
+const newestOfOthers = <Backup extends ListedBackup>(all: readonly Backup[], own: string) =>
+  all.filter(({ cluster }, position) => cluster !== own && cluster !== all[position - 1]?.cluster);
+
+const findLastBefore = (all: readonly ListedBackup[], cluster: string, { wallMs }: StoredBackup) =>
+  all.find((backup) => backup.cluster === cluster && backup.wallMs < wallMs);
+
+/**
+ * Returns the newest backup of each cluster that ran at the same time as `own`. Two clusters
+ * overlap if each has a backup from before the other's newest. Otherwise, one follows the other.
+ */
+export function findOverlapping<Backup extends ListedBackup>(
+  all: readonly Backup[],
+  own: string,
+): readonly Backup[] {
+  const newest = all.find(({ cluster }) => cluster === own);
+  return newestOfOthers(all, own).filter(
+    (other) =>
+      newest && findLastBefore(all, own, other) && findLastBefore(all, other.cluster, newest),
+  );
+}
+
+/**
+ * Names the backups without which `own` would seem to follow another cluster: at most one for each.
+ * Retention spares them, so an overlap stays visible until the operator removes one side's files.
+ */
+export const findOverlapEvidence = (all: readonly ListedBackup[], own: string): readonly string[] =>
+  newestOfOthers(all, own).flatMap((other) => findLastBefore(all, own, other)?.name ?? []);
 
 /**
  * Returns the files to delete after `uploaded` was stored: backups that have `keep` newer ones in

@@ -8,6 +8,10 @@
  * A cluster that runs on cloned disks has the same ID and state, so only the place where its nodes
  * run tells it apart. Backups of writers that are not members are never deleted, and never count as
  * this cluster's. If a member's writer is unknown, its files stay until it connects.
+ *
+ * Another cluster at the same target, such as a restore drill, must not pass for this one's
+ * successor. So the leader also lists the target between backups, and stores a backup at once if
+ * that shows that both clusters were running.
  */
 
 import { gauge, type Metric } from "../../base/metric";
@@ -23,15 +27,22 @@ import type { Clock } from "../runtime/clock";
 import type { Logger } from "../runtime/logger";
 import { duration } from "../runtime/phrases";
 import {
+  findAllBackups,
   findBackups,
   findExpired,
   findFork,
+  findOverlapEvidence,
+  findOverlapping,
   findUndone,
   isBehind,
   isForeign,
+  type ListedBackup,
+  NAME_START,
   namePrefix,
   nextBackup,
   type StoredBackup,
+  shortId,
+  toWholeSeconds,
 } from "./backup-names";
 import { BackupRun } from "./backup-run";
 import type { BackupSource } from "./backup-source";
@@ -58,7 +69,18 @@ export interface BackupSchedulerOptions {
   readonly view: Pick<ClusterView, "backupWriterOf" | "clusterId">;
 }
 
+interface Listing {
+  /** The files with this cluster's ID. */
+  readonly names: readonly string[];
+  /** The backups that retention must spare. */
+  readonly evidence: readonly string[];
+  /** Whether another cluster seems to follow this one until this one stores a backup. */
+  readonly hidesOverlap: boolean;
+}
+
 const CHECK_INTERVAL_MS = 250;
+/** The longest time between two listings, which detect other clusters. */
+const LISTING_INTERVAL_MS = 60_000;
 const READ_TIMEOUT_MS = 30_000;
 /** A run fails if the target makes no progress for this long. */
 export const BACKUP_STALL_MS = 120_000;
@@ -73,6 +95,7 @@ export class BackupScheduler implements Module {
   readonly #interval: Interval;
   #run: BackupRun | null = null;
   #dueMs = Number.NEGATIVE_INFINITY;
+  #listedAtMs = 0;
   #retryMs = RETRY_MS_MIN;
   #failures = 0;
   /** The newest backup that this node knows of. */
@@ -89,6 +112,8 @@ export class BackupScheduler implements Module {
   #intruding: string | null = null;
   /** A backup of this cluster with writes that the cluster has lost. */
   #undone: string | null = null;
+  /** The newest backup of a cluster that has used the target at the same time. */
+  #overlapping: ListedBackup | null = null;
 
   constructor(options: BackupSchedulerOptions) {
     this.#options = options;
@@ -139,6 +164,7 @@ export class BackupScheduler implements Module {
       return `changes have had no backup for ${duration(ageMs)}: raise --backup-every`;
     }
     if (this.#undone !== null) return describeLostWrites(this.#undone);
+    if (this.#overlapping !== null) return describeOverlap(this.#overlapping);
     return this.#intruding && describeIntruder(this.#intruding);
   }
 
@@ -160,11 +186,49 @@ export class BackupScheduler implements Module {
       this.#inherited = null;
       this.#intruding = null;
       this.#undone = null;
+      this.#overlapping = null;
       this.#dueMs = Number.NEGATIVE_INFINITY;
       return;
     }
     this.#leadsSinceMs ??= clock.wallMs();
-    if (this.#run === null && clock.nowMs() >= this.#dueMs) void this.#runOnce();
+    if (this.#run !== null) return;
+    if (clock.nowMs() >= this.#dueMs) void this.#runOnce();
+    else if (this.#failure === null && clock.nowMs() - this.#listedAtMs >= LISTING_INTERVAL_MS) {
+      void this.#checkForOtherClusters();
+    }
+  }
+
+  #startRun(): BackupRun {
+    const { clock, logger, schedule } = this.#options;
+    this.#listedAtMs = clock.nowMs();
+    this.#run = new BackupRun({ clock, logger, target: schedule.target, stallMs: BACKUP_STALL_MS });
+    return this.#run;
+  }
+
+  async #checkForOtherClusters(): Promise<void> {
+    // No backup is due, so none has failed. The next one reports a target that stays unusable.
+    const listing = await this.#list(this.#startRun()).catch(() => null);
+    this.#run = null;
+    if (listing?.hidesOverlap) this.#dueMs = Number.NEGATIVE_INFINITY;
+  }
+
+  /** Lists the target, and reports an overlap with another cluster. */
+  async #list(run: BackupRun): Promise<Listing> {
+    const { clock, logger, view } = this.#options;
+    const cluster = shortId(view.clusterId);
+    const names = await run.list(NAME_START);
+    const all = findAllBackups(names);
+    const overlapping = findOverlapping(all, cluster);
+    const [other = null] = overlapping;
+    if (other !== null && this.#overlapping === null) logger("warn", describeOverlap(other));
+    this.#overlapping = other;
+    const newest = all.find((backup) => backup.cluster === cluster);
+    const withNext = newest ? [{ ...newest, wallMs: toWholeSeconds(clock.wallMs()) }, ...all] : all;
+    return {
+      names: names.filter((name) => name.startsWith(namePrefix(view.clusterId))),
+      evidence: findOverlapEvidence(all, cluster),
+      hidesOverlap: findOverlapping(withNext, cluster).length > overlapping.length,
+    };
   }
 
   /** Whether no key and no account has changed since the backup. Lease renewals do not count. */
@@ -177,9 +241,8 @@ export class BackupScheduler implements Module {
     const { clock, logger, schedule } = this.#options;
     const { intervalMs, target } = schedule;
     const startedAtMs = clock.nowMs();
-    this.#run = new BackupRun({ clock, logger, target, stallMs: BACKUP_STALL_MS });
     try {
-      this.#dueMs = startedAtMs + (await this.#backUpIfDue(this.#run));
+      this.#dueMs = startedAtMs + (await this.#backUpIfDue(this.#startRun()));
       this.#retryMs = RETRY_MS_MIN;
       this.#failure = null;
     } catch (error) {
@@ -198,7 +261,7 @@ export class BackupScheduler implements Module {
   async #backUpIfDue(run: BackupRun): Promise<number> {
     const { clock, logger, projection, schedule, source, view } = this.#options;
     const prefix = namePrefix(view.clusterId);
-    const names = await run.list(prefix);
+    const { hidesOverlap, names } = await this.#list(run);
     this.#detectIntruder(names);
     this.#detectLostWrites(names);
     const newest = findBackups(this.#selectOwn(names))[0] ?? null;
@@ -214,7 +277,7 @@ export class BackupScheduler implements Module {
     const stored = nextBackup(prefix, last, backup, clock.wallMs(), writer);
     try {
       const isDue = newest === null || isBehind(backup, newest) || revealsFork(names, stored);
-      const waitMs = isDue ? 0 : this.#waitMsAfter(newest);
+      const waitMs = isDue || hidesOverlap ? 0 : this.#waitMsAfter(newest);
       if (waitMs > 0) return waitMs;
       const bytes = await run.upload(stored.name, backup);
       logger("info", "stored a backup", { file: stored.name, bytes, revision: stored.revision });
@@ -222,8 +285,11 @@ export class BackupScheduler implements Module {
       backup.release();
     }
     this.#newest = stored;
-    const own = this.#selectOwn(await run.list(prefix));
-    const expired = findExpired(own, stored, schedule.keep);
+    const listing = await this.#list(run);
+    const own = this.#selectOwn(listing.names);
+    const expired = findExpired(own, stored, schedule.keep).filter(
+      (name) => !listing.evidence.includes(name),
+    );
     for (const name of expired) await run.remove(name);
     this.#detectLostWrites(own.filter((name) => !expired.includes(name)));
     return schedule.intervalMs;
@@ -269,6 +335,11 @@ const revealsFork = (names: readonly string[], { name }: StoredBackup): boolean 
 const describeLostWrites = (name: string): string =>
   `this cluster has lost writes that are in its backup ${name}, as after a rollback of its ` +
   "disks: restore that backup, or move the backups of its series away";
+
+const describeOverlap = ({ cluster }: ListedBackup): string =>
+  `another cluster, ${cluster}, has stored backups in this --backup-to while this one ran, so a ` +
+  "restore cannot choose the latest: give one cluster another --backup-to, and move its " +
+  "backups away";
 
 const describeIntruder = (name: string): string =>
   `a node outside this cluster, probably on a cloned disk, has stored the backup ${name}: ` +

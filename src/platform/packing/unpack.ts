@@ -1,6 +1,6 @@
 /**
  * Takes a backup out of the compressed files and archives that backup tools store. The first bytes
- * of a file decide what it is, never its name. Nothing is written under a name from an archive.
+ * of a file decide how it is read, not its name. No name from an archive is used as a path.
  */
 import type { Transform } from "node:stream";
 import { createGunzip, createInflate, createZstdDecompress } from "node:zlib";
@@ -16,9 +16,14 @@ const UNPACKED_BYTES_MAX = 256 * 1024 ** 3;
 const START_BYTES = 512;
 const SHOWN_NAMES_MAX = 5;
 const SHOWN_NAME_LENGTH_MAX = 200;
+/** Only the name can tell an encrypted backup from an encrypted key. */
+const BACKUP_NAME = /(\.backup|\.db|snapshot)[^/]*$/;
 const UNKNOWN_FORMAT =
   "it is neither a backup nor an etcd snapshot; it may be damaged, encrypted, or compressed in " +
   "an unknown format";
+
+/** The file was read, and is known to contain no backup. */
+class NoBackupError extends Error {}
 
 interface Packing {
   readonly name: string;
@@ -80,18 +85,22 @@ export interface UnpackOptions {
 }
 
 /** Returns `file` itself unless it is packed. It takes over the duty to dispose of `file`. */
-export async function unpack(file: ScratchFile, options: UnpackOptions): Promise<ScratchFile> {
+export async function unpack(
+  file: ScratchFile,
+  options: UnpackOptions,
+  outerLayers = 0,
+): Promise<ScratchFile> {
   let current = file;
   try {
-    for (let layers = 0; ; layers++) {
+    for (let layers = outerLayers; ; layers++) {
       const start = current.read(0, START_BYTES);
       if (options.isBackup(start)) return current;
       const packing = findPacking(start);
       // The loader of backups reports a file that is cut off.
       if (packing === undefined && start.length < START_BYTES) return current;
-      if (packing === undefined) throw new Error(UNKNOWN_FORMAT);
+      if (packing === undefined) throw new NoBackupError(UNKNOWN_FORMAT);
       if (layers === PACKING_LAYERS_MAX) throw new Error(`it is packed over ${layers} times`);
-      current = await unpackLayer(current, packing, options);
+      current = await unpackLayer(current, packing, options, layers + 1);
     }
   } catch (error) {
     await current[Symbol.asyncDispose]();
@@ -103,6 +112,7 @@ async function unpackLayer(
   file: ScratchFile,
   { list, name }: Packing,
   options: UnpackOptions,
+  layers: number,
 ): Promise<ScratchFile> {
   if (list === undefined) throw new Error(`Balsa does not read ${name}; unpack the file first`);
   const { bytesMax = UNPACKED_BYTES_MAX, folder, onProgress } = options;
@@ -113,10 +123,22 @@ async function unpackLayer(
       throw new Error(`it needs more than the ${limit} bytes allowed in ${folder}`);
     onProgress(bytes);
   };
+  const copyOf = (member: Member) =>
+    writeScratchFile(member.chunks(), { folder, onGrown, path: file.path });
+  const mayHoldBackup = async (member: Member) => {
+    try {
+      await using contents = await unpack(await copyOf(member), options, layers);
+      return options.isBackup(contents.read(0, START_BYTES));
+    } catch (error) {
+      if (error instanceof Error && (error.cause ?? error) instanceof NoBackupError) return false;
+      // A member that cannot be unpacked may be the backup that the operator wants.
+      return true;
+    }
+  };
   try {
-    const member = await chooseMember(await list(file), options);
+    const member = await chooseMember(await list(file), options, mayHoldBackup);
     if (member.inPlace) return { ...file, ...member.inPlace };
-    const copy = await writeScratchFile(member.chunks(), { folder, onGrown, path: file.path });
+    const copy = await copyOf(member);
     await file[Symbol.asyncDispose]();
     return copy;
   } catch (error) {
@@ -125,19 +147,29 @@ async function unpackLayer(
 }
 
 /** An archive may also hold certificates and manifests, and those can be packed too. */
-async function chooseMember(members: readonly Member[], options: UnpackOptions): Promise<Member> {
+async function chooseMember(
+  members: readonly Member[],
+  options: UnpackOptions,
+  mayHoldBackup: (packed: Member) => Promise<boolean>,
+): Promise<Member> {
   options.checkNames(members.map(({ name }) => name));
   const backups: Member[] = [];
   const packed: Member[] = [];
+  const unreadable: Member[] = [];
   for (const member of members) {
     const start = await readStart(member);
     if (options.isBackup(start)) backups.push(member);
-    else if (findPacking(start) !== undefined) packed.push(member);
+    else if (findPacking(start)?.list) packed.push(member);
+    else if (findPacking(start)) unreadable.push(member);
   }
-  const candidates = backups.length > 0 ? backups : packed;
+  if (backups.length === 1) {
+    for (const member of packed) if (await mayHoldBackup(member)) backups.push(member);
+    backups.push(...unreadable.filter(({ name }) => BACKUP_NAME.test(name)));
+  }
+  const candidates = backups.length > 0 ? backups : [...packed, ...unreadable];
   const [chosen] = candidates;
   if (chosen === undefined) {
-    throw new Error(`it contains no backup and no etcd snapshot${showNames(members)}`);
+    throw new NoBackupError(`it contains no backup and no etcd snapshot${showNames(members)}`);
   }
   if (candidates.length === 1) return chosen;
   throw new Error(`it contains several candidates${showNames(candidates)}; unpack the right one`);

@@ -6,12 +6,7 @@ import { isIP } from "node:net";
 import { hostname, tmpdir } from "node:os";
 import { basename, join, resolve, sep } from "node:path";
 import { setImmediate } from "node:timers/promises";
-import {
-  findAllBackups,
-  findFork,
-  type ListedBackup,
-  NAME_START,
-} from "../../actors/backups/backup-names";
+import { findAllBackups, NAME_START } from "../../actors/backups/backup-names";
 import type { BackupSchedule } from "../../actors/backups/backup-scheduler";
 import type { Logger } from "../../actors/runtime/logger";
 import { isBoltFile } from "../../api/etcd/snapshot/bolt-reader";
@@ -35,6 +30,13 @@ import type { OnProgress, VerifiedBackup } from "../cli/commands/backup";
 import { type BackupConfig, readLocation, readS3Access } from "../config/backup-config";
 import type { Config } from "../config/config";
 import type { Environment } from "../config/flags";
+import {
+  chooseLatest,
+  describeChoice,
+  findPacked,
+  findUnscheduled,
+  type LocatedBackup,
+} from "./latest-backup";
 
 const PROGRESS_INTERVAL_MS = 5000;
 
@@ -73,10 +75,7 @@ export function checkS3Access(config: BackupConfig | null, environment: Environm
   if (config !== null && typeof config.to !== "string") readS3Access(environment);
 }
 
-export interface LocatedBackup extends ListedBackup {
-  /** The path or URL that `--restore` accepts. */
-  readonly path: string;
-}
+export type { LocatedBackup };
 
 /**
  * Lists the scheduled backups of all clusters at a location, newest first. A missing directory has
@@ -98,12 +97,20 @@ export async function listBackups(
   return locate(names, (name) => join(location, name));
 }
 
+async function listUnscheduled(location: string | S3Location, environment: Environment) {
+  if (typeof location === "string") return findUnscheduled(location);
+  const bucket = new BackupBucket(location, readS3Access(environment));
+  return findPacked(await bucket.list(NAME_START), bucket.location);
+}
+
 interface DownloadOptions {
   readonly environment: Environment;
   /** Holds the download, and the unpacked copy. */
   readonly folder: string;
   readonly onProgress: OnProgress;
   readonly warn: Warn;
+  /** Receives the choice of a location's latest backup. */
+  readonly logger?: Logger;
 }
 
 /** Receives what an import from etcd changes or leaves out. */
@@ -161,11 +168,15 @@ async function openContents(file: ScratchFile, options: DownloadOptions): Promis
 async function openBackup(path: string, options: DownloadOptions): Promise<OpenedBackup> {
   const location = readLocation(path);
   const openLatest = async (failure?: unknown) => {
-    const backups = await listBackups(location, options.environment).catch((error: unknown) => {
+    const refuse = (error: unknown): never => {
       throw unreadable(`${path} cannot be listed`, failure ?? error);
-    });
+    };
+    const backups = await listBackups(location, options.environment).catch(refuse);
     if (backups.length === 0 && failure) throw unreadable(`${path} cannot be downloaded`, failure);
-    return openBackup(chooseLatest(path, backups).path, options);
+    const unscheduled = await listUnscheduled(location, options.environment).catch(refuse);
+    const latest = chooseLatest(path, backups, unscheduled);
+    options.logger?.("info", describeChoice(latest, backups));
+    return openBackup(latest.path, options);
   };
   if (typeof location === "string") {
     const stats = readStats(path);
@@ -196,30 +207,6 @@ function readStats(path: string): Stats | null {
     // The loader of backups reports why the file cannot be read.
     return null;
   }
-}
-
-/**
- * Revisions grow across restores. If an older backup has a higher one, the newest is from a cluster
- * that started empty or lost writes, and only the operator knows which of the two is wanted. The
- * same holds if a clone has stored backups under the cluster's ID.
- */
-function chooseLatest(location: string, backups: readonly LocatedBackup[]): LocatedBackup {
-  const [newest] = backups;
-  if (newest === undefined) {
-    throw new StartupError("data_unreadable", `${location} has no scheduled backups: name a file`);
-  }
-  const highest = backups.reduce((best, one) => (one.revision > best.revision ? one : best));
-  const fork = findFork(backups.filter(({ cluster }) => cluster === newest.cluster));
-  if (highest === newest && fork === null) return newest;
-  const conflict =
-    highest === newest && fork !== null
-      ? `${fork.behind.path} does not continue ${fork.ahead.path}, so one may be from a clone`
-      : `${highest.path} has a higher revision`;
-  throw new StartupError(
-    "data_unreadable",
-    `${location} has backups of different histories: the newest is ${newest.path}, but ` +
-      `${conflict}; name the file that you want`,
-  );
 }
 
 function download(
@@ -256,7 +243,7 @@ export async function openRestore(
     loggedAtMs = performance.now();
     logger("info", `the backup is being ${step}`, { bytes, total_bytes: totalBytes });
   };
-  const opened = openBackup(path, { environment: process.env, folder, onProgress, warn });
+  const opened = openBackup(path, { environment: process.env, folder, logger, onProgress, warn });
   // A node must still restart after the backup that it has restored is gone.
   return hasData && !readStats(path)?.isDirectory() ? opened.catch(openLazily) : opened;
 }

@@ -40,7 +40,7 @@ function scheduling(intervalMs = 10_000) {
   const scheduler = new BackupScheduler({
     ...{ clock, host, projection, source, view: { clusterId: "c" } },
     schedule: { target, intervalMs, keep: 2 },
-    logger: (level, message, { bytes }) => logger(level, message, facts.push(bytes)),
+    logger: (level, message, { bytes } = {}) => logger(level, message, facts.push(bytes)),
   });
   scheduler.start();
   /** Advances the clock one check at a time, and lets the promises of each settle. */
@@ -140,6 +140,36 @@ test("a stop ends the upload and leaves no timer", async () => {
   await runUntil(1000);
   expect(take()).toEqual([expect.stringContaining("this node is shutting down")]);
   expect([state.names, state.openCount, clock.pending]).toEqual([[], 0, 0]);
+});
+
+const DRILL = "balsa-drill-01-000001-19700101T000005Z-r90-i90.backup";
+
+test("an idle cluster reveals another one within a minute, with a single backup", async () => {
+  const { metric, runUntil, scheduler, state, take } = scheduling(3_600_000);
+  await runUntil(5000);
+  state.names.push(DRILL);
+  await runUntil(61_000);
+  expect(scheduler.problem()).toContain("another cluster, drill");
+  await runUntil(122_000);
+  expect(state.names).toHaveLength(3);
+  expect(take().filter((line) => line.startsWith("warn"))).toHaveLength(1);
+  state.error = new Error("no bucket");
+  await runUntil(183_000);
+  state.error = null;
+  state.names = state.names.filter((name) => name !== DRILL);
+  await runUntil(244_000);
+  expect([scheduler.problem(), metric("failures_total")]).toEqual([null, 0]);
+});
+
+test("a cluster that follows another reports nothing and spares no backup", async () => {
+  const { host, projection, runUntil, scheduler, state } = scheduling(1000);
+  state.names.push(DRILL);
+  for (let second = 1; second < 12; second++) {
+    host.isServing = second > 5;
+    projection.revision++;
+    await runUntil(second * 1000);
+  }
+  expect([scheduler.problem(), state.names.length, state.names[0]]).toEqual([null, 3, DRILL]);
 });
 
 test("a state behind the newest backup starts a series, which leaves the others alone", () => {

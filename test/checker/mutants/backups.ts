@@ -1,4 +1,9 @@
-import { findBackups } from "../../../src/actors/backups/backup-names";
+import {
+  findAllBackups,
+  findBackups,
+  findOverlapping,
+  nextBackup,
+} from "../../../src/actors/backups/backup-names";
 import { BackupRun } from "../../../src/actors/backups/backup-run";
 import { BACKUP_STALL_MS } from "../../../src/actors/backups/backup-scheduler";
 import { BACKUP_NOT_REPEATED, BACKUP_UP_TO_DATE, BACKUPS_RETAINED } from "../check-names";
@@ -129,8 +134,46 @@ const listingIgnored: Mutant = {
   },
 };
 
+const otherClustersIgnored: Mutant = {
+  id: "other-clusters-backups-ignored",
+  bug: "A leader lists only its own backups, so retention deletes the evidence of an overlap.",
+  source: "ours: two clusters that ran at the same time never seem to follow each other",
+  caughtBy: [BACKUPS_RETAINED],
+  patches: (countCall) => [
+    replace<BackupRun["list"]>(
+      BackupRun.prototype,
+      "list",
+      (original) =>
+        async function (this: BackupRun, prefix) {
+          countCall();
+          return (await original.call(this, prefix)).filter((name) => !name.includes("drill"));
+        },
+    ),
+  ],
+  script: {
+    seedsMax: 1,
+    play(stage) {
+      const { kit } = stage;
+      const store = startBackups(stage);
+      writeAndBackUp(stage, store, "first");
+      const wallMs = (store.backups[0]?.wallMs ?? 0) + 1000;
+      const drill = nextBackup("balsa-drill-", null, { revision: 0, lastIndex: 0 }, wallMs);
+      store.files.set(drill.name, new Uint8Array());
+      for (const text of "abcd") writeAndBackUp(stage, store, text);
+      kit.kill(kit.leader());
+      writeAndBackUp(stage, store, "under another leader");
+      const overlaps = () => findOverlapping(findAllBackups([...store.files.keys()]), "drill");
+      stage.demand(BACKUPS_RETAINED, () => overlaps().length === 1, 0);
+      store.files.delete(drill.name);
+      writeAndBackUp(stage, store, "alone");
+      stage.demand(BACKUPS_RETAINED, () => store.files.size === SETTINGS.keep, 1000);
+    },
+  },
+};
+
 export const backupMutants: readonly Mutant[] = [
   deletedBeforeUpload,
   uploadNeverTimesOut,
   listingIgnored,
+  otherClustersIgnored,
 ];

@@ -3,8 +3,10 @@ import { afterAll, expect, test } from "bun:test";
 import { existsSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { listBackups } from "../../../src/program/recovery/backups";
+import { DataDirectory } from "../../../src/platform/files";
+import { listBackups, openRestore } from "../../../src/program/recovery/backups";
 import { foldOf, snapshotOf } from "../../store/snapshots/snapshot-rig";
+import { recordingLogger } from "../../support/recording-logger";
 import { TestCli } from "../cli/command-line";
 
 const root = mkdtempSync(join(tmpdir(), "balsa-listing-"));
@@ -62,6 +64,42 @@ test("a directory stands for its latest backup, unless an older one has more wri
   expect(err).toMatch(new RegExp(`${EMPTY}, but .*${RESTORED} has a higher revision`));
   expect((await verify([])).err).toContain("has no scheduled backups");
 });
+
+/** Returns the log of a restore from a directory with these files. */
+async function restore(...names: string[]) {
+  const { logger, take } = recordingLogger();
+  const dataDirectory = folderWith([]);
+  const config = { dataDirectory, mustRestore: true, restoreFile: folderWith(names) };
+  await using _backup = await openRestore(config, new DataDirectory(dataDirectory), logger);
+  return take().join();
+}
+
+const onDay = (cluster: string, day: number, revision: number) =>
+  `balsa-${cluster}-01-00000${day}-2026030${day}T000000Z-r${revision}-i${revision}.backup`;
+
+test("a cluster that follows another is the latest, even within a second", async () => {
+  const [earlier, later] = [onDay("aa", 2, 8), onDay("bb", 2, 90)];
+  expect(await restore(onDay("aa", 1, 7), earlier, later)).toMatch(
+    new RegExp(`${later}: cluster bb follows cluster aa, .*${earlier}`),
+  );
+});
+
+test("overlapping clusters have no latest backup until a third follows both", async () => {
+  const [production, drill] = [onDay("aa", 3, 8), onDay("bb", 4, 91)];
+  const names = [onDay("aa", 1, 7), onDay("bb", 2, 90), production, drill];
+  await expect(restore(...names)).rejects.toThrow(
+    new RegExp(`${drill}, .* same time .*${production}`),
+  );
+  expect(await restore(...names, onDay("cc", 5, 99))).toContain("cc follows cluster bb");
+});
+
+test.each(["by-hand", `${onDay("aa", 2, 5)}.gz`])(
+  "%s is a candidate if it is ahead",
+  async (name) => {
+    await expect(restore(onDay("aa", 1, 0), name)).rejects.toThrow(`${name} may have later writes`);
+    expect(await restore(RESTORED, name)).toContain(RESTORED);
+  },
+);
 
 test("a location where a clone has stored backups has no latest one", async () => {
   const verify = (names: string[]) => new TestCli().run(["backup", "verify", folderWith(names)]);

@@ -189,6 +189,12 @@ describe.if(hasGnuTar && hasPrograms({ zip: "zip" }))("an archive", () => {
     return expect(listTar(fileOf(endless))).rejects.toThrow(`over ${ARCHIVE_ENTRIES_MAX} entries`);
   });
 
+  test("may hold other packed files beside the backup", async () => {
+    const others = { certs: gzipSync(pack(TAR, { text })), log: gzipSync(Buffer.alloc(999, 1)) };
+    const files = { ...others, backup, key: Buffer.from("Salted__") };
+    expect(await verify(pack(TAR, files))).toEqual(expected);
+  });
+
   test("may hold a compressed backup", async () => {
     expect(await verify(pack(ZIP, { a: gzipSync(backup), b: text }))).toEqual(expected);
   });
@@ -199,6 +205,8 @@ describe.if(hasGnuTar && hasPrograms({ zip: "zip" }))("an archive", () => {
       TAR,
       { one: backup, two: snapshot },
     ],
+    [/several candidates \(one, two\)/, ZIP, { one: backup, two: gzipSync(snapshot) }],
+    [/several candidates/, TAR, { one: backup, "two.backup.enc": Buffer.from("Salted__") }],
     [/zip: it contains no backup and no etcd snapshot \(notes\)/, ZIP, { notes: text }],
     [/zip: it is encrypted/, `${ZIP} -P secret`, { one: snapshot }],
     [/a node's data directory/, TAR, { "a/identity.balsa": text, "a/snapshot": backup }],

@@ -1,0 +1,120 @@
+/** Decides which backup a location stands for, and refuses if two are plausible. */
+import { open, readdir } from "node:fs/promises";
+import { join } from "node:path";
+import {
+  findFork,
+  findOverlapping,
+  type ListedBackup,
+  parseName,
+} from "../../actors/backups/backup-names";
+import { PARTIAL_SUFFIX } from "../../actors/backups/backup-target";
+import { formatList } from "../../base/wording";
+import { StartupError } from "../../model/errors";
+import { backupFile } from "../../platform/files";
+import { KvProjection } from "../../store/kv/kv-projection";
+import type { SnapshotHead } from "../../store/ports";
+import { SnapshotLoader } from "../../store/snapshots/snapshot-loader";
+
+export interface LocatedBackup extends ListedBackup {
+  /** The path or URL that `--restore` accepts. */
+  readonly path: string;
+}
+
+/** A backup that the operator has saved, renamed or compressed. */
+export interface UnscheduledBackup {
+  readonly path: string;
+  /** Null if it is unknown. */
+  readonly revision: number | null;
+}
+
+const PACKED_BACKUP = /\.backup(\.(gz|zst|zip|tar|tgz|xz|bz2|lz4|7z|age|gpg|enc))+$/;
+
+/** `backups` are sorted newest first. Throws `data_unreadable`, which names the choices. */
+export function chooseLatest(
+  location: string,
+  backups: readonly LocatedBackup[],
+  unscheduled: readonly UnscheduledBackup[],
+): LocatedBackup {
+  const refuse = (cause: string) =>
+    new StartupError("data_unreadable", `${location} has ${cause}; name the file that you want`);
+  const [newest] = backups;
+  if (newest === undefined) throw refuse("no scheduled backups");
+  const conflict = findConflict(newest, backups);
+  if (conflict !== null) {
+    throw refuse(`backups of different histories: the newest is ${newest.path}, but ${conflict}`);
+  }
+  const ahead = unscheduled.filter(
+    ({ revision }) => revision === null || revision > newest.revision,
+  );
+  if (ahead.length === 0) return newest;
+  throw refuse(
+    `several candidates: the newest scheduled backup is ${newest.path}, but ` +
+      `${listPaths(ahead)} may have later writes`,
+  );
+}
+
+function findConflict(newest: LocatedBackup, backups: readonly LocatedBackup[]): string | null {
+  const overlapping = findOverlapping(backups, newest.cluster);
+  if (overlapping.length > 0) {
+    return `its cluster ran at the same time as that of ${listPaths(overlapping)}`;
+  }
+  // Revisions grow across restores, unless a cluster has started empty or lost writes.
+  const highest = backups.reduce((best, one) => (one.revision > best.revision ? one : best));
+  if (highest !== newest) return `${highest.path} has a higher revision`;
+  const fork = findFork(backups.filter(({ cluster }) => cluster === newest.cluster));
+  return (
+    fork && `${fork.behind.path} does not continue ${fork.ahead.path}, so one may be from a clone`
+  );
+}
+
+const listPaths = (backups: readonly { readonly path: string }[]): string =>
+  formatList(backups.map(({ path }) => path));
+
+export function describeChoice(latest: LocatedBackup, backups: readonly LocatedBackup[]): string {
+  const choice = `the latest backup is ${latest.path}`;
+  const earlier = backups.find(({ cluster }) => cluster !== latest.cluster);
+  if (earlier === undefined) return choice;
+  return (
+    `${choice}: cluster ${latest.cluster} follows cluster ${earlier.cluster}, ` +
+    `whose last backup is ${earlier.path}`
+  );
+}
+
+/** Finds compressed and encrypted backups by their names. `folder` ends with a separator. */
+export const findPacked = (
+  names: readonly string[],
+  folder: string,
+): readonly UnscheduledBackup[] =>
+  names
+    .filter((name) => PACKED_BACKUP.test(name) && !name.includes("/"))
+    .map((name) => ({ path: folder + name, revision: parseName(name)?.revision ?? null }));
+
+/** In a directory, the headers of the files also reveal backups with any other name. */
+export async function findUnscheduled(directory: string): Promise<readonly UnscheduledBackup[]> {
+  const entries = await readdir(directory, { withFileTypes: true });
+  const names = entries.filter((entry) => entry.isFile()).map(({ name }) => name);
+  const found = [...findPacked(names, join(directory, "/"))];
+  for (const name of names) {
+    if (parseName(name)?.name === name || name.endsWith(PARTIAL_SUFFIX)) continue;
+    const path = join(directory, name);
+    const head = await readBackupHead(path);
+    if (head !== null) found.push({ path, revision: head.revision });
+  }
+  return found;
+}
+
+/** Returns null unless the file is a readable backup in Balsa's own format. */
+export async function readBackupHead(path: string): Promise<SnapshotHead | null> {
+  try {
+    await using file = await open(path);
+    const loader = new SnapshotLoader({
+      file: backupFile(path, file.fd),
+      expected: {},
+      makeProjection: () => new KvProjection(),
+    });
+    loader.step();
+    return loader.head;
+  } catch {
+    return null;
+  }
+}
