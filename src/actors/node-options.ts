@@ -46,6 +46,8 @@ export interface NodeOptions extends AdvertisedInfo {
   readonly naming?: Naming | null;
   /** This node enrolls only nodes that have the same `--cluster-token`. */
   readonly clusterToken?: string;
+  /** The path of the data directory, for advice to the operator. */
+  readonly dataDirectory?: string;
   /** Replaces the Raft machine, so that tests can override its rules. */
   readonly machine?: typeof raftMachine;
   /** An optional observer of the node's machines. */

@@ -383,7 +383,15 @@ function namingParts(
   return {
     roster,
     departures: new Departures({ ...common, ...own, requests, roster }),
-    rivalCheck: new RivalCheck({ ...common, electionTimeoutMs, identity, inquire, naming, roster }),
+    rivalCheck: new RivalCheck({
+      ...common,
+      dataDirectory: options.dataDirectory,
+      electionTimeoutMs,
+      identity,
+      inquire,
+      naming,
+      roster,
+    }),
   };
 }
 

@@ -150,6 +150,7 @@ function buildNode<Observer extends NodeObserver>(
     log: environment.wrapLog?.(log) ?? log,
     transport: observer.wrapTransport(links),
     inquire: links.inquire?.bind(links),
+    dataDirectory: files.describe(""),
     revisionTimesFile: new RevisionTimesFile(files),
     apiAddress: setup.apiAddress,
     etcdUrl: setup.etcdUrl,

@@ -4,7 +4,14 @@
  * beside a live majority. No node can know which history the operator wants, so both keep serving
  * and report each other. An open link proves membership, so a healthy cluster sends no inquiries.
  * Unlisted nodes, such as those with `--id`, are checked once a handshake with them has failed.
+ * The same replies show whether so many voters have lost their data that no leader can be elected.
  */
+
+import {
+  describeLostMajority,
+  findLostMajority,
+  type PeerReply,
+} from "../../machines/lost-majority";
 import { configurationOf, isRemoved } from "../../machines/raft/context";
 import { type Relation, relation } from "../../machines/relation";
 import type { Rival } from "../../model/cluster-status";
@@ -17,6 +24,7 @@ import {
 } from "../../model/enrollment";
 import type { Hello } from "../../model/messages";
 import { type ClusterId, membersOf, type NodeId } from "../../model/types";
+import { recoverCommand } from "../../store/directory/data-files";
 import type { Identity } from "../../store/ports";
 import type { Transport } from "../links/transport";
 import type { ClusterView } from "../members/cluster-view";
@@ -43,6 +51,7 @@ const CAUSES: Readonly<Record<Relation, Rival["cause"] | null>> = {
 export interface RivalCheckOptions {
   readonly naming: Naming | null;
   readonly identity: Pick<Identity, "configured" | "nodeId">;
+  readonly dataDirectory?: string | undefined;
   readonly electionTimeoutMs: number;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -62,6 +71,9 @@ export class RivalCheck implements Module {
   /** The unlisted nodes to check, by name. */
   readonly #suspects = new Map<string, ListedPeer>();
   readonly #clustersWithLeader = new Set<ClusterId>();
+  /** The last reply of each listed peer without an open link, by name. */
+  readonly #replies = new Map<string, PeerReply>();
+  #loggedAdvice: string | null = null;
   #isStopped = false;
 
   constructor(options: RivalCheckOptions) {
@@ -72,6 +84,16 @@ export class RivalCheck implements Module {
 
   get rivals(): readonly Rival[] {
     return [...this.#rivals.values()];
+  }
+
+  /** Explains how to continue if the cluster cannot elect a leader without a recovery. */
+  recoveryAdvice(): string | null {
+    const { dataDirectory = "DIR", naming, roster } = this.#options;
+    if (this.#replies.size === 0) return null;
+    const found = findLostMajority(roster.state(), [...this.#replies.values()]);
+    if (found === null) return null;
+    const isOnlySurvivor = found.survivors.every((name) => name === naming?.name);
+    return describeLostMajority(found, isOnlySurvivor ? recoverCommand(dataDirectory) : undefined);
   }
 
   start(): void {
@@ -124,6 +146,7 @@ export class RivalCheck implements Module {
     for (const peer of [...listed, ...this.#suspects.values()]) {
       if (this.#pending.has(peer.name)) continue;
       if (open.some((link) => link.address === peer.address)) {
+        this.#replies.delete(peer.name);
         this.#clear(peer);
         continue;
       }
@@ -141,7 +164,15 @@ export class RivalCheck implements Module {
     return peerOf({ id, peerAddress: own?.peerAddress ?? configured ?? "" });
   }
 
+  #recordReply(peer: ListedPeer, reply: InquiryReply): void {
+    this.#replies.set(peer.name, { ...peer, reply });
+    const advice = this.recoveryAdvice();
+    if (advice !== null && advice !== this.#loggedAdvice) this.#options.logger("warn", advice);
+    this.#loggedAdvice = advice;
+  }
+
   #onReply(peer: ListedPeer, reply: InquiryReply): void {
+    if (!this.#suspects.has(peer.name)) this.#recordReply(peer, reply);
     const cause = reply.kind === "member" ? this.#findCause(reply) : null;
     if (reply.kind !== "member" || cause === null) {
       this.#clear(peer);

@@ -55,6 +55,8 @@ export interface Diagnostics {
   /** The latest state hash comparison, or null before the first. */
   readonly comparison: Comparison | null;
   readonly rivals: readonly Rival[];
+  /** How to continue, if so many voters have lost their data that no leader can be elected. */
+  readonly recoveryAdvice: string | null;
   /** Whether authentication is enabled. */
   readonly needsAccounts: boolean;
   readonly store: { readonly keys: number; readonly revision: Revision };
@@ -111,6 +113,7 @@ export function collectDiagnostics(
     alarms: projection.alarms,
     comparison: parts.comparison.latest,
     rivals: parts.rivalCheck.rivals,
+    recoveryAdvice: parts.rivalCheck.recoveryAdvice(),
     needsAccounts: projection.access.isEnabled,
     store: { keys: projection.size, revision: projection.revision },
     backupProblems: parts.backupMonitor.problems(),

@@ -157,8 +157,12 @@ export const RESTORE_A_BACKUP =
 /** Names the command that previews a recovery of the directory that contains the file `path`. */
 export function adviceToRecover(path: string): string {
   const directory = path.slice(0, path.lastIndexOf("/") + 1) || ".";
+  return `stop all nodes, and compare what \`${recoverCommand(directory)}\` can save on each`;
+}
+
+export function recoverCommand(directory: string): string {
   const word = /^[\w./-]+$/.test(directory) ? directory : `'${directory.replaceAll("'", "'\\''")}'`;
-  return `stop all nodes, and compare what \`balsa recover --data ${word}\` can save on each`;
+  return `balsa recover --data ${word}`;
 }
 
 /** The next step if the log, the hard state or the snapshot at `path` is beyond repair. */

@@ -86,6 +86,7 @@ export const healthyDiagnostics = (change: Partial<Diagnostics> = {}): Diagnosti
     pendingSyncMs: 0,
   },
   quota: null,
+  recoveryAdvice: null,
   backupProblems: [],
   flagProblems: [],
   alarms: [],

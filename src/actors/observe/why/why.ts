@@ -277,6 +277,7 @@ function describeOwnLeadership({ inStateMs, diagnostics }: HealthInputs): Diagno
 }
 
 function describeMissingLeader({ diagnostics, state }: HealthInputs): string {
+  if (diagnostics.recoveryAdvice !== null) return noLeaderMessage(diagnostics.recoveryAdvice);
   const says = noLeaderMessage(explainNoLeader({ ...diagnostics, state: outermost(state) }));
   const { context, peers, quorum } = diagnostics;
   if (context.election === null || quorum.reachable < quorum.needed) return says;

@@ -1,0 +1,31 @@
+import { expect, test } from "bun:test";
+import { findLostMajority } from "../../src/machines/lost-majority";
+
+const REPLIES = {
+  member: { kind: "member", hasLeader: false },
+  led: { kind: "member", hasLeader: true },
+  down: { kind: "failed" },
+  marked: { kind: "removed", clusterId: "one" },
+  foreign: { kind: "removed", clusterId: "two" },
+  wiped: { kind: "empty", diskId: "new" },
+  founding: { kind: "empty", diskId: "recorded" },
+};
+
+test.each([
+  ["marked marked member", "c"],
+  ["marked wiped member", "c"],
+  ["member marked", "a"],
+  ["marked marked marked member down", "d,e"],
+  ["marked member member", null],
+  ["marked down member", null],
+  ["marked foreign member", null],
+  ["founding founding member", null],
+  ["marked marked marked member led", null],
+])("the voters %p need a recovery on %p", (states, survivors) => {
+  const replies = states
+    .split(" ")
+    .map((state, at) => ({ name: "abcde"[at], reply: REPLIES[state] }));
+  const voters = replies.map(({ name }) => ({ name, diskId: "recorded" }));
+  const member = { clusterId: "one", hasLeader: false, committed: { voters, learners: [] } };
+  expect(findLostMajority(member, replies)?.survivors.join() ?? null).toBe(survivors);
+});
