@@ -9,15 +9,14 @@ import { firstPeerPort } from "./peer-port";
 
 export interface EnrollmentSetup
   extends Pick<NodeSetup, "clusterToken" | "peer" | "timing">,
-    Pick<EnrollmentOptions, "naming" | "rules" | "token"> {
-  /** Whether the founders restore a backup. */
-  readonly restores: boolean;
-}
+    Pick<EnrollmentOptions, "backups" | "naming" | "settings" | "token"> {}
 
 /** What one start of a named node takes over from its enrollment. */
 export interface EnrolledStart extends Pick<NodeSetup, "joinInfo" | "nodeId"> {
   /** Whether this start founds the cluster. */
   readonly isFounding: boolean;
+  /** The checksum of the backup that this start must restore, if any. */
+  readonly pledgedChecksum: number | null;
   readonly enrollment: Enrollment;
 }
 
@@ -33,16 +32,17 @@ export function openEnrollment(
   setup: EnrollmentSetup,
   { clock, network, scheduleFlush, startNode, ...environment }: EnrollmentEnvironment,
 ): Enrollment {
-  const { clusterToken, naming, restores, rules, timing, token } = setup;
+  const { backups, clusterToken, naming, settings, timing, token } = setup;
   const limits = linkLimitsFor(timing.electionTimeoutMs);
   const enrollment: Enrollment = new Enrollment({
-    ...{ ...environment, clusterToken, naming, rules, token },
+    ...{ ...environment, backups, clusterToken, naming, settings, token },
     listen: firstPeerPort(setup, naming.address).listen ?? naming.address,
-    sharedSettings: [restores],
     links: { clock, limits, network, scheduleFlush, seed: naming.name, watch: null },
     startNode: (nodeId, admission) => {
       const joinInfo = admission && toJoinInfo(admission, naming, clusterToken);
-      startNode({ enrollment, isFounding: admission?.clusterId === null, joinInfo, nodeId });
+      const isFounding = admission?.clusterId === null;
+      const pledgedChecksum = admission?.checksum ?? null;
+      startNode({ enrollment, isFounding, joinInfo, nodeId, pledgedChecksum });
     },
   });
   return enrollment;

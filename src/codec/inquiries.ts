@@ -1,5 +1,11 @@
 /** Encoding of inquiries and their replies. Later versions may append fields. */
-import { type Inquiry, type InquiryReply, isNodeName, NAME_LENGTH_MAX } from "../model/enrollment";
+import {
+  type BackupOffer,
+  type Inquiry,
+  type InquiryReply,
+  isNodeName,
+  NAME_LENGTH_MAX,
+} from "../model/enrollment";
 import type { ClusterId, Configuration, DiskId, LogIndex, NodeId } from "../model/types";
 import type { Field } from "./byte-writer";
 import { configurationField, readConfiguration } from "./configurations";
@@ -46,8 +52,19 @@ const inquiryType = oneOf<Inquiry>({
   },
 });
 
+const backupOffer = oneOf<BackupOffer>({
+  opened: { path: truncatedText(LONG_TEXT_MAX), checksum: integer() },
+  unreadable: { reason: truncatedText(LONG_TEXT_MAX) },
+});
+
 const replyType = oneOf<InquiryReply>({
-  empty: { name, diskId, plan: text(TEXT_MAX), pledge: orNull(text(LONG_TEXT_MAX)) },
+  empty: {
+    name,
+    diskId,
+    plan: text(TEXT_MAX),
+    pledge: orNull(text(LONG_TEXT_MAX)),
+    backup: appended(backupOffer, undefined),
+  },
   removed: { name, diskId, clusterId },
   member: {
     nodeId: positive<NodeId>(),

@@ -44,14 +44,21 @@ export type Inquiry = ListedPeer &
       }
   );
 
+/** The backup that a founder would restore. */
+export type BackupOffer =
+  | { readonly kind: "opened"; readonly path: string; readonly checksum: number }
+  | { readonly kind: "unreadable"; readonly reason: string };
+
 export interface EmptyState {
   readonly kind: "empty";
   readonly name: string;
   readonly diskId: DiskId;
   /** A hash of the flags that all founders must share. */
   readonly plan: string;
-  /** The only founders with which this disk ID will found a cluster, or null if undecided. */
+  /** The only founders and backup with which this disk ID founds a cluster. Null if undecided. */
   readonly pledge: string | null;
+  /** Absent until the node has opened `--restore`. Releases up to 0.4.0 omit it. */
+  readonly backup?: BackupOffer | undefined;
 }
 
 /** A node that still has the data of a cluster from which it was removed. */

@@ -1,8 +1,9 @@
 /** Random histories in which the volumes of all named nodes are mounted late. */
-import type { FoundingRules } from "../../src/actors/enrollment/enrollment.actor";
+
 import type { ClusterId } from "../../src/model/types";
 import type { SimulatedDisk } from "../../src/simulation/disk/disk";
 import { NO_NODE } from "../../src/simulation/network/network";
+import type { FoundingRules } from "../../src/simulation/node/enrollment";
 import type { SimulatedNode } from "../../src/simulation/node/node";
 import { Seeded } from "../../src/simulation/runtime/seeded";
 import { LATE_MOUNT } from "./check-names";

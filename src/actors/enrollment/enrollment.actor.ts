@@ -8,18 +8,21 @@ import {
   type EnrollmentEffect,
   type EnrollmentEvent,
   enrollmentMachine,
-  type Sponsor,
 } from "../../machines/enrollment/enrollment.machine";
-import {
-  type Admission,
-  type Answer,
-  hasPeerWithData,
-  type Survey,
+import { needsBackup, needsListing, type Sponsor } from "../../machines/enrollment/founding";
+import { replyToInquiry, stateOf } from "../../machines/enrollment/replies";
+import type {
+  Admission,
+  Answer,
+  Findings,
+  FoundingSettings,
+  Listing,
+  Survey,
 } from "../../machines/enrollment/survey";
 import { continuesCluster } from "../../model/cluster-id";
-import type { InquiryReply, ListedPeer, Naming } from "../../model/enrollment";
+import type { BackupOffer, InquiryReply, ListedPeer, Naming } from "../../model/enrollment";
 import { StartupError } from "../../model/errors";
-import type { Address, ClusterId, NodeId } from "../../model/types";
+import type { Address, NodeId } from "../../model/types";
 import { commitDamageRecord } from "../../store/directory/damage-records";
 import { IDENTITY_FILE, readIdentity } from "../../store/directory/identity";
 import { hasNodeData, whileLocked } from "../../store/directory/open-store";
@@ -36,21 +39,15 @@ import { ENROLL_TIMEOUT_MS, type Roster } from "./roster";
 /** The steps before a node runs are passed to its observer afterwards, up to this many. */
 const EARLY_STEPS_MAX = 32;
 
-/** The operator's restrictions on which cluster a node founds or joins. */
-export interface FoundingRules {
-  /** The only cluster to which the node may belong. */
-  readonly pinnedCluster: ClusterId | null;
-  /** Whether an empty node refuses to join an existing cluster. */
-  readonly mustFound: boolean;
-  /** Calls back with the reason not to found a cluster, or null. Called while no peer has data. */
-  findObjection(done: (objection: string | null) => void): void;
-}
+const STOPPING: InquiryReply = { kind: "failed", reason: "it is stopping" };
 
-const NO_RULES: FoundingRules = {
-  pinnedCluster: null,
-  mustFound: false,
-  findObjection: (done) => done(null),
-};
+/** Reads the evidence that only backups have. */
+export interface BackupEvidence {
+  /** Lists `--backup-to`. */
+  list(done: (listing: Listing | null) => void): void;
+  /** Opens `--restore`. The file must stay open until the next call, or until the node starts. */
+  open(done: (backup: BackupOffer | null) => void): void;
+}
 
 export interface EnrollmentOptions {
   readonly naming: Naming;
@@ -58,9 +55,8 @@ export interface EnrollmentOptions {
   readonly listen: Address;
   /** Founders must agree on it, and so must the member that admits this node. */
   readonly clusterToken: string;
-  /** Further settings besides the peer list on which all founders must agree. */
-  readonly sharedSettings: readonly (string | boolean)[];
-  readonly rules?: FoundingRules | undefined;
+  readonly settings: Omit<FoundingSettings, "naming" | "plan">;
+  readonly backups: BackupEvidence;
   /** Authorizes the enrollment while accounts are on. */
   readonly token: string | null;
   /** 96 random bits in hex. */
@@ -80,7 +76,6 @@ type Step = readonly [SnapshotFrom<typeof enrollmentMachine>, Cause<EnrollmentEv
 
 export class Enrollment {
   readonly #options: EnrollmentOptions;
-  readonly #rules: FoundingRules;
   #machine: MachineHost<typeof enrollmentMachine> | null = null;
   #node: { readonly roster: Roster; readonly watch: MachineWatch | null } | null = null;
   #earlySteps: Step[] = [];
@@ -93,18 +88,17 @@ export class Enrollment {
 
   constructor(options: EnrollmentOptions) {
     this.#options = options;
-    this.#rules = options.rules ?? NO_RULES;
   }
 
   /** Throws a `StartupError` if the data directory or the peer port cannot be used. */
   start(): void {
-    const { clusterToken, diskSeed, links, naming, sharedSettings } = this.#options;
-    const { mustFound, pinnedCluster } = this.#rules;
+    const { clusterToken, diskSeed, links, naming, settings } = this.#options;
+    const restores = settings.restoreFile !== null;
     const hasData = this.#findData();
-    const plan = sha256(JSON.stringify([naming.peers, clusterToken, sharedSettings]));
+    const plan = sha256(JSON.stringify([naming.peers, clusterToken, [restores]]));
     this.#machine = hostMachine(enrollmentMachine, {
       id: "enrollment",
-      input: { naming, plan, diskSeed, hasData, mustFound, pinnedCluster },
+      input: { ...settings, naming, plan, diskSeed, hasData },
       clock: links.clock,
       perform: (effect) => this.#perform(effect),
       watch: (snapshot, cause) => this.#observe([snapshot, cause]),
@@ -192,20 +186,34 @@ export class Enrollment {
     }
   }
 
+  /** Adds the evidence from backups that the decision needs. */
   #onSurveyed(survey: Survey): void {
-    const { files, logger } = this.#options;
-    const conclude = (objection: string | null) => {
-      // The directory may be absent while its volume is attached, so it is not locked every time.
-      if (!this.#hasRunNode && files.exists(IDENTITY_FILE) && this.#findData()) {
-        logger("info", `data has appeared in ${files.describe("")}, so this node starts from it`);
-        this.#send({ type: "data.appeared" });
-      } else {
-        this.#send({ type: "survey.completed", survey, objection });
-      }
+    if (this.#machine === null) return;
+    const { backups } = this.#options;
+    const applicant = { ...this.#machine.snapshot().context, survey };
+    const onListed = (listing: Listing | null) => {
+      const conclude = (backup: BackupOffer | null) => this.#conclude({ survey, listing, backup });
+      if (needsBackup({ ...applicant, listing }) && !this.#hasDataAppeared())
+        backups.open(conclude);
+      else conclude(applicant.backup);
     };
-    const isEmpty = this.state().kind === "empty";
-    if (isEmpty && !hasPeerWithData(survey)) this.#rules.findObjection(conclude);
-    else conclude(null);
+    if (needsListing(applicant)) backups.list(onListed);
+    else onListed(null);
+  }
+
+  /** The directory may be absent while its volume is attached, so it is not locked every time. */
+  #hasDataAppeared(): boolean {
+    return !this.#hasRunNode && this.#options.files.exists(IDENTITY_FILE) && this.#findData();
+  }
+
+  #conclude(findings: Findings): void {
+    const { files, logger } = this.#options;
+    if (this.#hasDataAppeared()) {
+      logger("info", `data has appeared in ${files.describe("")}, so this node starts from it`);
+      this.#send({ type: "data.appeared" });
+    } else {
+      this.#send({ type: "survey.completed", ...findings });
+    }
   }
 
   /** A founder that starts over reports itself as empty, which must stay true after a restart. */
@@ -218,26 +226,15 @@ export class Enrollment {
   #listen(): void {
     const { links, listen, logger } = this.#options;
     this.#closePort = serveInquiries(links, listen, {
-      onInquiry: (_, reply) => {
-        // The peers may not see the evidence, so they learn the objection and report it too.
-        const reason = this.#machine?.snapshot().context.objection ?? null;
-        reply(reason === null ? this.state() : { kind: "failed", reason });
-      },
+      onInquiry: (_, reply) =>
+        reply(this.#machine === null ? STOPPING : replyToInquiry(this.#machine.snapshot().context)),
       onFault: (address, fault) => logger("warn", "a link failed", { address, fault }),
     });
   }
 
   /** What this process answers to inquiries while it is not a member. */
   state(): InquiryReply {
-    if (this.#machine === null) return { kind: "failed", reason: "it is stopping" };
-    const { diskId, formerCluster, naming, plan, pledge } = this.#machine.snapshot().context;
-    const { name } = naming;
-    if (this.#machine.snapshot().context.damage?.clusterId === null) {
-      return { kind: "failed", reason: "its data is damaged" };
-    }
-    return formerCluster === null
-      ? { kind: "empty", name, diskId, plan, pledge }
-      : { kind: "removed", name, diskId, clusterId: formerCluster };
+    return this.#machine === null ? STOPPING : stateOf(this.#machine.snapshot().context);
   }
 
   #survey(done: (survey: Survey) => void): void {
@@ -287,7 +284,7 @@ export class Enrollment {
 
   #checkPin(): void {
     const { files } = this.#options;
-    const { pinnedCluster } = this.#rules;
+    const { pinnedCluster } = this.#options.settings;
     if (pinnedCluster === null) return;
     const { clusterId } = readIdentity(files);
     if (continuesCluster(clusterId, pinnedCluster)) return;

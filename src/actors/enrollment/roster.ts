@@ -3,6 +3,7 @@
  * records the names that members announce, and removes members that are absent and unlisted.
  */
 import { sha256 } from "../../base/sha256";
+import { findUnformed } from "../../machines/enrollment/survey";
 import { configurationAt } from "../../machines/raft/context";
 import type { Inquiry, InquiryReply, MemberState, Naming } from "../../model/enrollment";
 import { RequestError } from "../../model/errors";
@@ -106,16 +107,16 @@ export class Roster implements Module {
     return projection.level >= NAMES_LEVEL || identity.founders.voters.some(({ name }) => name);
   }
 
-  /** Returns the founders if this node is one of them by name and has received no entry yet. */
+  /** Returns the founders if this node is one of them by name and has never stored an entry. */
   unformedFounders(): Configuration | null {
     const { host, identity, projection } = this.#options;
-    const { log, snapshot } = host.context;
+    const { log, lostEntries, snapshot } = host.context;
     const initialIndex = projection.isRestoring ? snapshot?.lastIndex : 0;
-    if (log.lastIndex !== initialIndex) return null;
     // The snapshot of a recovery has replaced the founders.
-    if (configurationAt(host.context, log.lastIndex).index > 0) return null;
-    const isFounder = identity.founders.voters.some(({ diskId }) => diskId === identity.diskId);
-    return isFounder ? identity.founders : null;
+    const hasEntries =
+      log.lastIndex !== initialIndex || configurationAt(host.context, log.lastIndex).index > 0;
+    const { diskId, founders } = identity;
+    return findUnformed({ diskId, founders, hasEntries, hasLostEntries: lostEntries !== null });
   }
 
   state(): MemberState {

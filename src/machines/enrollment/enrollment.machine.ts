@@ -5,7 +5,6 @@
  */
 import { assertEvent, assign, emit, setup } from "xstate";
 import { assert } from "../../base/assert";
-import type { ListedPeer, Naming } from "../../model/enrollment";
 import {
   type ClusterId,
   type Configuration,
@@ -14,23 +13,17 @@ import {
   type NodeId,
 } from "../../model/types";
 import { ignoring } from "../ignoring";
+import { decideFounding, type FoundingDecision, type Sponsor } from "./founding";
 import {
   type Admission,
   type Applicant,
   type Damage,
-  describeDamage,
-  describeObstacle,
-  findAdmission,
-  findFormerSelf,
-  findFounders,
-  findSponsor,
-  findSuccessor,
+  type Findings,
+  type FoundingSettings,
   hasLostFounders,
-  hasRival,
-  pledgeFor,
-  pledgesIn,
   type Survey,
 } from "./survey";
+import { describeDamage, describeWait } from "./wait-reasons";
 
 /** The pause between surveys while the node waits, and while the founders agree. */
 const RETRY_MS = 500;
@@ -38,23 +31,17 @@ const AGREEMENT_MS = 100;
 /** How often a founder with an empty log checks that its cluster can still form. */
 const FORMING_CHECK_MS = 2_000;
 
-export interface EnrollmentInput {
-  readonly naming: Naming;
-  readonly plan: string;
+export interface EnrollmentInput extends FoundingSettings {
   /** 96 random bits in hex. The process derives its disk IDs from them. */
   readonly diskSeed: string;
   readonly hasData: boolean;
-  readonly pinnedCluster: ClusterId | null;
-  /** Whether the operator has asked for a restore, which joining a cluster would ignore. */
-  readonly mustFound: boolean;
 }
 
 export interface EnrollmentContext extends Applicant, EnrollmentInput {
   /** The number of disk IDs that this process has given up. */
   readonly renewals: number;
-  readonly survey: Survey;
-  /** The evidence of an earlier cluster that forbids founding, as of the last survey. */
-  readonly objection: string | null;
+  /** The conclusion from the last survey. */
+  readonly decision: FoundingDecision | null;
   /** Null if the node starts from its stored identity. */
   readonly admission: Admission | null;
   /** Why the node is not a member, or how it became one. */
@@ -62,11 +49,7 @@ export interface EnrollmentContext extends Applicant, EnrollmentInput {
 }
 
 export type EnrollmentEvent =
-  | {
-      readonly type: "survey.completed";
-      readonly survey: Survey;
-      readonly objection: string | null;
-    }
+  | ({ readonly type: "survey.completed" } & Findings)
   /** The directory was empty at the start, and now has data: its volume was mounted late. */
   | { readonly type: "data.appeared" }
   | { readonly type: "enrollment.committed" }
@@ -84,9 +67,6 @@ export type EnrollmentEvent =
   | { readonly type: "node.damaged"; readonly damage: Damage }
   | { readonly type: "node.stopped" };
 
-/** The member that submits an enrollment to the leader. */
-export type Sponsor = ListedPeer & { readonly nodeId: NodeId };
-
 export type EnrollmentEffect =
   /** Opens the peer port, to answer the inquiries of other nodes. */
   | { readonly type: "listen" }
@@ -103,11 +83,12 @@ type Args = { readonly context: EnrollmentContext };
 const diskIdOf = (seed: string, renewals: number): DiskId =>
   diskId(seed + renewals.toString(16).padStart(8, "0"));
 
-/** The pledge for the founders of the last survey, or null if not all peers are empty. */
-function proposedPledge({ context }: Args): string | null {
-  const founders = findFounders(context.survey, context);
-  return founders && pledgeFor(founders);
-}
+const decided =
+  (kind: FoundingDecision["kind"]) =>
+  ({ context: { decision } }: Args): boolean =>
+    decision?.kind === kind;
+
+const NO_FINDINGS: Findings = { survey: [], listing: null, backup: null };
 
 const enrollmentSetup = setup({
   types: {
@@ -119,26 +100,13 @@ const enrollmentSetup = setup({
   delays: { retryDelay: RETRY_MS, agreementDelay: AGREEMENT_MS, formingDelay: FORMING_CHECK_MS },
   guards: {
     hasData: ({ context }) => context.hasData,
-    isAdmitted: ({ context }) => findAdmission(context.survey, context) !== null,
-    hasRival: ({ context }) => hasRival(context.survey, context),
-    hasSuccessor: ({ context }) => findSuccessor(context.survey, context) !== null,
-    hasObjection: ({ context }) => context.objection !== null,
-    wouldIgnoreRestore: ({ context }) =>
-      context.mustFound &&
-      !context.damage &&
-      context.formerCluster === null &&
-      findSponsor(context.survey, context) !== null,
-    isNameTaken: ({ context }) => findFormerSelf(context.survey, context) !== null,
-    hasCluster: ({ context }) => findSponsor(context.survey, context) !== null,
-    areAllEmpty: (args) => proposedPledge(args) !== null,
-    isPledgeOutdated: (args) => ![null, proposedPledge(args)].includes(args.context.pledge),
-    haveAllPledged: (args) =>
-      pledgesIn(args.context.survey, args.context).every((one) => one === proposedPledge(args)),
-    // A peer with another pledge is about to change its disk ID, which would outdate this one.
-    mayPledge: (args) =>
-      pledgesIn(args.context.survey, args.context).every(
-        (one) => one === null || one === proposedPledge(args),
-      ),
+    isAdmitted: decided("start"),
+    mustWait: decided("wait"),
+    isNameTaken: decided("replace"),
+    hasCluster: decided("join"),
+    isPledgeOutdated: decided("renew"),
+    haveAllPledged: decided("found"),
+    mayPledge: decided("pledge"),
     isUnformed: ({ event }) => "unformed" in event && event.unformed !== null,
     canNeverForm: ({ event }) => {
       assertEvent(event, "founders.checked");
@@ -148,16 +116,15 @@ const enrollmentSetup = setup({
   actions: {
     noteSurvey: assign(({ event }) => {
       assertEvent(event, "survey.completed");
-      return { survey: event.survey, objection: event.objection };
+      return { survey: event.survey, listing: event.listing, backup: event.backup };
     }),
-    noteObjection: assign(({ context }) => ({ reason: context.objection ?? context.reason })),
-    noteRunningCluster: assign({
-      reason:
-        "`balsa restore` founds a new cluster, but the peers still run one: stop them and empty " +
-        "their data directories, or join them with `balsa serve`",
+    decide: assign(({ context }) => ({ decision: decideFounding(context, context) })),
+    noteData: assign({ reason: "its data appeared while it waited" }),
+    noteObstacle: assign(({ context }) => {
+      assert(context.decision?.kind === "wait", "a node waits for a reason");
+      return { reason: describeWait(context.decision.reason, context) };
     }),
-    noteData: assign({ objection: null, reason: "its data appeared while it waited" }),
-    noteObstacle: assign(({ context }) => ({ reason: describeObstacle(context.survey, context) })),
+    forgetFindings: assign(NO_FINDINGS),
     noteFailure: assign(({ event }) => {
       assertEvent(event, "enrollment.failed");
       return { reason: event.reason };
@@ -174,35 +141,34 @@ const enrollmentSetup = setup({
     noteLostFounders: assign({
       reason: "most founders lost their disks before this node received any entry",
     }),
-    pledge: assign((args) => ({ pledge: proposedPledge(args) })),
+    pledge: assign(({ context: { decision } }) => {
+      assert(decision?.kind === "pledge", "a pledge follows the decision to pledge");
+      return { pledge: decision.pledge };
+    }),
     // A disk ID pledges at most once, so two clusters never share a founder.
     renewDiskId: assign(({ context: { diskSeed, renewals } }) => ({
       diskId: diskIdOf(diskSeed, renewals + 1),
       renewals: renewals + 1,
       pledge: null,
     })),
-    found: assign(({ context }) => {
-      const founders = findFounders(context.survey, context);
-      const own = founders?.voters.find(({ name }) => name === context.naming.name);
-      assert(founders !== null && own !== undefined, "a founder is among the founders");
-      const admission = { nodeId: own.id, diskId: context.diskId, founders, clusterId: null };
+    found: assign(({ context: { decision } }) => {
+      assert(decision?.kind === "found", "all founders have pledged");
+      const { admission } = decision;
       return { admission, reason: "all peers are empty and have agreed to found a cluster" };
     }),
-    accept: assign(({ context }) => {
-      const admission = findAdmission(context.survey, context);
-      const role = admission?.clusterId === null ? "one of its founders" : "a learner";
+    accept: assign(({ context: { decision } }) => {
+      assert(decision?.kind === "start", "a cluster has admitted this node");
+      const { admission } = decision;
+      const role = admission.clusterId === null ? "one of its founders" : "a learner";
       const reason = `the cluster has this node as ${role}`;
       return { admission, damage: undefined, formerCluster: null, reason };
     }),
     listen: emit({ type: "listen" }),
     survey: emit({ type: "survey" }),
     checkFounders: emit({ type: "checkFounders" }),
-    enroll: emit(({ context }) => {
-      const sponsor = findSponsor(context.survey, context);
-      assert(sponsor !== null, "a node enrolls through a member");
-      const replaces = findFormerSelf(context.survey, context)?.id ?? null;
-      const { address, name, reply } = sponsor;
-      return { type: "enroll", sponsor: { address, name, nodeId: reply.nodeId }, replaces };
+    enroll: emit(({ context: { decision } }) => {
+      assert(decision !== null && "sponsor" in decision, "a node enrolls through a member");
+      return { type: "enroll", sponsor: decision.sponsor, replaces: decision.replaces };
     }),
     report: emit(({ context }) => ({ type: "report", reason: context.reason })),
     startNode: emit(({ context }) => ({ type: "startNode", admission: context.admission })),
@@ -233,8 +199,8 @@ export const enrollmentMachine = enrollmentSetup.createMachine({
     renewals: 0,
     pledge: null,
     formerCluster: null,
-    survey: [],
-    objection: null,
+    ...NO_FINDINGS,
+    decision: null,
     admission: null,
     reason: input.hasData ? "the data directory belongs to a member" : "it has no data",
   }),
@@ -253,21 +219,17 @@ export const enrollmentMachine = enrollmentSetup.createMachine({
         asking: {
           entry: "survey",
           on: {
-            "survey.completed": { target: "deciding", actions: "noteSurvey" },
+            "survey.completed": { target: "deciding", actions: ["noteSurvey", "decide"] },
             "data.appeared": { target: "#enrollment.member", actions: "noteData" },
           },
         },
         deciding: {
           always: [
             { guard: "isAdmitted", target: "#enrollment.member", actions: "accept" },
-            { guard: "hasRival", target: "waiting", actions: "noteObstacle" },
-            { guard: "hasSuccessor", target: "waiting", actions: "noteObstacle" },
-            { guard: "hasObjection", target: "waiting", actions: "noteObjection" },
-            { guard: "wouldIgnoreRestore", target: "waiting", actions: "noteRunningCluster" },
+            { guard: "mustWait", target: "waiting", actions: "noteObstacle" },
             { guard: "isNameTaken", target: "replacing" },
             { guard: "hasCluster", target: "joining" },
-            { guard: "areAllEmpty", target: "founding" },
-            { target: "waiting", actions: "noteObstacle" },
+            { target: "founding" },
           ],
         },
         founding: {
@@ -315,7 +277,7 @@ export const enrollmentMachine = enrollmentSetup.createMachine({
     leaving: {
       entry: ["report", "stopNode"],
       on: {
-        "node.stopped": { target: "outside", actions: "renewDiskId" },
+        "node.stopped": { target: "outside", actions: ["renewDiskId", "forgetFindings"] },
         ...ignoring(...SURVEY_EVENTS, "node.started", "founders.checked", "node.removed"),
         ...ignoring("node.damaged"),
       },

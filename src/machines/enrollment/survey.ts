@@ -4,6 +4,7 @@
  */
 import { continuesCluster, isSameCluster } from "../../model/cluster-id";
 import {
+  type BackupOffer,
   findNamesake,
   haveForked,
   type InquiryReply,
@@ -44,21 +45,56 @@ export interface Damage {
   readonly isOutdated: boolean;
 }
 
-/** What a node that is not a member knows about itself. */
-export interface Applicant {
+/** The flags of a named node that decide which cluster it founds or joins. */
+export interface FoundingSettings {
   readonly naming: Naming;
   /** A hash of the flags that all founders must share. */
   readonly plan: string;
-  /** The ID that its data directory will get. It is not stored until the node is a member. */
+  /** The only cluster to which the node may belong, or null for any. */
+  readonly pinnedCluster: ClusterId | null;
+  /** Whether the operator has run `balsa restore`, which joining a cluster would ignore. */
+  readonly mustFound: boolean;
+  readonly restoreFile: string | null;
+  /** The values of `--new-cluster-after`. */
+  readonly abandonedClusters: readonly string[];
+}
+
+/** The newest backup at `--backup-to`. */
+export interface LatestBackup {
+  readonly kind: "found";
+  readonly location: string;
+  readonly cluster: string;
+  /** In ISO 8601. */
+  readonly takenAt: string;
+  /** Whether its cluster was itself created by a restore. */
+  readonly wasRestored: boolean;
+  /** Whether `--restore` has everything that this backup has, and how it refers to the file. */
+  readonly restores: "other" | "latest_file" | "latest_at_location";
+}
+
+export type Listing = LatestBackup | { readonly kind: "unlistable"; readonly reason: string };
+
+/** What one round has found out about the peers and the backups. */
+export interface Findings {
+  readonly survey: Survey;
+  /** Null if `--backup-to` has no backups, or was not listed. */
+  readonly listing: Listing | null;
+  /** Null until `--restore` is opened. It does not change while the node has a pledge. */
+  readonly backup: BackupOffer | null;
+}
+
+export interface FoundingEvidence extends Findings {
+  /** The ID that the data directory will get. It is not stored until the node is a member. */
   readonly diskId: DiskId;
   readonly pledge: string | null;
   /** The cluster whose data this node still has, although it was removed. */
   readonly formerCluster: ClusterId | null;
-  /** The only cluster that the node may join, or null for any. */
-  readonly pinnedCluster: ClusterId | null;
   /** Set while the node has data that it cannot use. Such a node never founds a cluster. */
   readonly damage?: Damage | undefined;
 }
+
+/** Everything that a node knows while it is not a member. */
+export interface Applicant extends FoundingSettings, FoundingEvidence {}
 
 /** The identity with which an empty data directory is initialized. */
 export interface Admission {
@@ -67,17 +103,25 @@ export interface Admission {
   readonly founders: Configuration;
   /** Null for a founder, which derives the ID from the founders and its backup. */
   readonly clusterId: ClusterId | null;
+  /** The checksum of the backup that a founder has pledged to restore, if any. */
+  readonly checksum: number | null;
 }
+
+export const isEmpty = ({ damage, formerCluster }: Applicant): boolean =>
+  formerCluster === null && !damage;
+
+export const checksumOf = (backup: BackupOffer | null): number | null =>
+  backup?.kind === "opened" ? backup.checksum : null;
 
 type MemberAnswer = ListedPeer & { readonly reply: MemberState };
 
-const othersIn = (survey: Survey, { naming }: Applicant): Survey =>
+export const othersIn = ({ naming, survey }: Applicant): Survey =>
   survey.filter(({ name }) => name !== naming.name);
 
 /** The answers of members. A removed or pinned node considers only its cluster and successors. */
-function membersIn(survey: Survey, applicant: Applicant): readonly MemberAnswer[] {
+export function membersIn(applicant: Applicant): readonly MemberAnswer[] {
   const own = applicant.formerCluster ?? applicant.pinnedCluster;
-  return survey
+  return applicant.survey
     .filter((answer): answer is MemberAnswer => answer.reply.kind === "member")
     .filter(({ reply }) => own === null || continuesCluster(reply.clusterId, own));
 }
@@ -87,27 +131,28 @@ export const hasPeerWithData = (survey: Survey): boolean =>
   survey.some(({ reply }) => reply.kind === "member" || reply.kind === "removed");
 
 /** Whether this node's listed address leads to another process. */
-export const hasRival = (survey: Survey, { diskId, naming }: Applicant): boolean =>
+export const isAddressTaken = ({ diskId, naming, survey }: Applicant): boolean =>
   survey.some(
     ({ name, reply }) => name === naming.name && reply.kind !== "failed" && reply.diskId !== diskId,
   );
 
 /** Finds a committed configuration that binds a member to this node's disk ID. */
-export function findAdmission(survey: Survey, applicant: Applicant): Admission | null {
+export function findAdmission(applicant: Applicant): Admission | null {
   const { diskId } = applicant;
   const isOwn = (member: Member) => member.diskId === diskId;
-  for (const { reply } of membersIn(survey, applicant)) {
+  for (const { reply } of membersIn(applicant)) {
     const own = membersOf(reply.committed).find(isOwn);
     if (own === undefined) continue;
     const { clusterId, founders } = reply;
     const isFounder = founders.voters.some(isOwn);
-    return { nodeId: own.id, diskId, founders, clusterId: isFounder ? null : clusterId };
+    const checksum = isFounder ? checksumOf(applicant.backup) : null;
+    return { nodeId: own.id, diskId, founders, clusterId: isFounder ? null : clusterId, checksum };
   }
   return null;
 }
 
 /** Whether both sides of a recovery answer. A side without a leader may still be the right one. */
-const spansRecovery = (members: readonly MemberAnswer[]): boolean =>
+export const spansRecovery = (members: readonly MemberAnswer[]): boolean =>
   members.some(({ reply: a }) =>
     members.some(({ reply: b }) =>
       a.clusterId === b.clusterId ? haveForked(a, b) : isSplitByRecovery(a.clusterId, b.clusterId),
@@ -115,8 +160,8 @@ const spansRecovery = (members: readonly MemberAnswer[]): boolean =>
   );
 
 /** Finds the best-informed member that has a leader, unless there are two clusters. */
-export function findSponsor(survey: Survey, applicant: Applicant): MemberAnswer | null {
-  const members = membersIn(survey, applicant);
+export function findSponsor(applicant: Applicant): MemberAnswer | null {
+  const members = membersIn(applicant);
   if (spansRecovery(members)) return null;
   const [best, ...others] = members
     .filter(({ reply }) => reply.hasLeader)
@@ -127,8 +172,8 @@ export function findSponsor(survey: Survey, applicant: Applicant): MemberAnswer 
 }
 
 /** Finds the member that has this node's name, according to the sponsor. */
-export function findFormerSelf(survey: Survey, applicant: Applicant): Member | null {
-  const committed = findSponsor(survey, applicant)?.reply.committed;
+export function findFormerSelf(applicant: Applicant): Member | null {
+  const committed = findSponsor(applicant)?.reply.committed;
   return (committed && findNamesake(membersOf(committed), applicant.naming)) ?? null;
 }
 
@@ -136,10 +181,10 @@ export function findFormerSelf(survey: Survey, applicant: Applicant): Member | n
  * Finds the member that has replaced this removed node on another machine. Two machines with one
  * name would otherwise replace each other at every restart.
  */
-export function findSuccessor(survey: Survey, applicant: Applicant): Member | null {
-  const { formerCluster, naming } = applicant;
+export function findSuccessor(applicant: Applicant): Member | null {
+  const { formerCluster, naming, survey } = applicant;
   if (formerCluster === null) return null;
-  const namesake = findFormerSelf(survey, applicant);
+  const namesake = findFormerSelf(applicant);
   // A damaged node whose address has changed finds its own record.
   if (namesake?.diskId === applicant.damage?.diskId) return null;
   // The address may be a host name that now leads to the other machine.
@@ -150,25 +195,37 @@ export function findSuccessor(survey: Survey, applicant: Applicant): Member | nu
 }
 
 /** Returns the founders if this node and every listed peer are empty and have the same flags. */
-export function findFounders(survey: Survey, applicant: Applicant): Configuration | null {
-  if (applicant.formerCluster !== null || applicant.damage) return null;
+export function findFounders(applicant: Applicant): Configuration | null {
+  if (!isEmpty(applicant)) return null;
   const founders: Member[] = [];
-  for (const { address, name, reply } of survey) {
-    const isEmpty = reply.kind === "empty" && reply.name === name && reply.plan === applicant.plan;
+  for (const { address, name, reply } of applicant.survey) {
+    const matches = reply.kind === "empty" && reply.name === name && reply.plan === applicant.plan;
     const isSelf = name === applicant.naming.name;
-    const diskId = isSelf ? applicant.diskId : isEmpty ? reply.diskId : null;
+    const diskId = isSelf ? applicant.diskId : matches ? reply.diskId : null;
     if (diskId === null) return null;
     founders.push({ id: nodeId(founders.length + 1), name, peerAddress: address, diskId });
   }
   return initialConfiguration(founders);
 }
 
-export const pledgeFor = ({ voters }: Configuration): string =>
-  voters.map(({ diskId }) => diskId).join();
+/** Without a backup, this is the pledge that 0.4.0 makes, so the two can found a cluster. */
+export const pledgeFor = ({ voters }: Configuration, checksum: number | null = null): string =>
+  voters.map(({ diskId }) => diskId).join() + (checksum === null ? "" : `/${checksum}`);
+
+/** The backup of each listed peer, including this node. */
+export const offersIn = ({
+  backup,
+  naming,
+  survey,
+}: Applicant): readonly { readonly name: string; readonly backup: BackupOffer | null }[] =>
+  survey.map(({ name, reply }) => {
+    if (name === naming.name) return { name, backup };
+    return { name, backup: reply.kind === "empty" ? (reply.backup ?? null) : null };
+  });
 
 /** The pledges of the other peers, with null for each that has made none. */
-export const pledgesIn = (survey: Survey, applicant: Applicant): readonly (string | null)[] =>
-  othersIn(survey, applicant).map(({ reply }) => (reply.kind === "empty" ? reply.pledge : null));
+export const pledgesIn = (applicant: Applicant): readonly (string | null)[] =>
+  othersIn(applicant).map(({ reply }) => (reply.kind === "empty" ? reply.pledge : null));
 
 /** Whether so many founders answer from another disk that the rest can never elect a leader. */
 export function hasLostFounders(survey: Survey, { voters }: Configuration): boolean {
@@ -180,71 +237,18 @@ export function hasLostFounders(survey: Survey, { voters }: Configuration): bool
   return voters.filter((founder) => !isLost(founder)).length < majority(voters.length);
 }
 
-/** Explains why a survey allows neither founding nor joining. */
-export function describeObstacle(survey: Survey, applicant: Applicant): string {
-  const obstacle = describeSurvey(survey, applicant);
-  return applicant.damage ? `${describeDamage(applicant.damage)}; ${obstacle}` : obstacle;
+/** What a running member knows about its own disk. */
+export interface MemberDisk {
+  readonly founders: Configuration;
+  readonly diskId: DiskId;
+  /** Whether it has anything beyond the state with which its cluster was founded. */
+  readonly hasEntries: boolean;
+  readonly hasLostEntries: boolean;
 }
 
-export const describeDamage = ({ cause }: Damage): string => `its data is damaged (${cause})`;
-
-function describeSurvey(survey: Survey, applicant: Applicant): string {
-  const { formerCluster, naming, pinnedCluster } = applicant;
-  if (hasRival(survey, applicant)) {
-    return `another process answers at ${naming.address}, the address of ${naming.name} in --peers`;
-  }
-  const successor = findSuccessor(survey, applicant);
-  if (successor !== null) {
-    return (
-      `node ${successor.id} at ${successor.peerAddress} has replaced this node: stop this one, ` +
-      "or stop the other and restart this one with an empty data directory"
-    );
-  }
-  const members = membersIn(survey, applicant);
-  const details = othersIn(survey, applicant).flatMap((one) => describeAnswer(one, applicant));
-  const listed = details.length === 0 ? "" : ` (${details.join("; ")})`;
-  if (spansRecovery(members)) {
-    return (
-      "--peers lists members of two clusters that `balsa recover` has split: stop the nodes of " +
-      `one side, and this node joins the other${listed}`
-    );
-  }
-  if (members.some(({ reply }) => reply.hasLeader)) {
-    return `--peers lists members of different clusters${listed}`;
-  }
-  if (members.length > 0) {
-    return (
-      "the cluster has no leader, and a majority of its voters must agree to admit this node; " +
-      "check that they run and that their volumes are mounted; " +
-      `if they are lost for good, run \`balsa recover\` on a survivor${listed}`
-    );
-  }
-  if (applicant.damage) {
-    // Clones of the disks make the originals look outdated, although these have all writes.
-    const lastResort = applicant.damage.isOutdated
-      ? "if none is left, stop any copies of these nodes, and run `balsa recover` on the node " +
-        "with the latest log"
-      : `if no node has intact data, ${applicant.damage.lastResort}`;
-    return `it keeps its files until a healthy majority admits it again; ${lastResort}${listed}`;
-  }
-  if (formerCluster === null && pinnedCluster !== null) {
-    return `no peer is a member of cluster ${pinnedCluster}, which --cluster-id requires${listed}`;
-  }
-  return formerCluster === null
-    ? `a new cluster is founded only when all peers answer that they are empty${listed}`
-    : `this node keeps the data of cluster ${formerCluster} until that admits it again${listed}`;
-}
-
-function describeAnswer({ address, name, reply }: Answer, { plan }: Applicant): readonly string[] {
-  switch (reply.kind) {
-    case "failed":
-      return [`${name} at ${address}: ${reply.reason}`];
-    case "member":
-      return [`${name} is a member of cluster ${reply.clusterId}`];
-    case "removed":
-      return [`${name} has data of cluster ${reply.clusterId}`];
-    case "empty":
-      if (reply.name !== name) return [`${reply.name} answers at ${address}, instead of ${name}`];
-      return reply.plan === plan ? [] : [`${name} has other --peers, --cluster-token or --restore`];
-  }
+/** Returns the founders if the member is one of them and has never stored an entry. */
+export function findUnformed(disk: MemberDisk): Configuration | null {
+  const { founders, hasEntries, hasLostEntries } = disk;
+  if (hasEntries || hasLostEntries) return null;
+  return founders.voters.some(({ diskId }) => diskId === disk.diskId) ? founders : null;
 }

@@ -1,14 +1,11 @@
-/**
- * Finds evidence that an empty node has lost a cluster instead of being new: a pinned cluster ID,
- * or backups at `--backup-to`. `--new-cluster-after` names the cluster that it gives up, so it no
- * longer applies once the new cluster has stored a backup.
- */
+/** Finds the backups at `--backup-to`, which show that an empty node has lost a cluster. */
 import { open, stat } from "node:fs/promises";
 import { basename } from "node:path";
 import { findAllBackups } from "../../actors/backups/backup-names";
-import type { FoundingRules } from "../../actors/enrollment/enrollment.actor";
 import type { Clock } from "../../actors/runtime/clock";
 import type { Logger } from "../../actors/runtime/logger";
+import type { LatestBackup, Listing } from "../../machines/enrollment/survey";
+import { describeLatest } from "../../machines/enrollment/wait-reasons";
 import { backupFile } from "../../platform/files";
 import { RESTORE_STEP } from "../../store/directory/restore";
 import { KvProjection } from "../../store/kv/kv-projection";
@@ -19,93 +16,71 @@ import type { Environment } from "../config/flags";
 import { type LocatedBackup, listBackups } from "../recovery/backups";
 
 /** How long the result of a listing is used, and how long a listing may take. */
-const RECHECK_MS = 5_000;
+export const RECHECK_MS = 5_000;
 const LISTING_TIMEOUT_MS = 10_000;
 
 type BackupOrigin = Pick<LocatedBackup, "cluster" | "revision">;
 
 type EvidenceConfig = Pick<
   NamedConfig,
-  "abandonedClusters" | "backups" | "mustRestore" | "pinnedCluster" | "restoreFile"
+  "abandonedClusters" | "backups" | "mustRestore" | "restoreFile"
 >;
 
-interface Dependencies {
+export interface EvidenceDependencies {
   readonly clock: Clock;
   readonly environment: Environment;
   readonly logger: Logger;
 }
 
-export function foundingRules(config: EvidenceConfig, dependencies: Dependencies): FoundingRules {
-  const { clock, environment, logger } = dependencies;
-  let last = { objection: null as string | null, atMs: Number.NEGATIVE_INFINITY };
+/** Returns a function that lists `--backup-to`, or repeats a recent result. It never rejects. */
+export function createLister(
+  config: EvidenceConfig,
+  { clock, environment, logger }: EvidenceDependencies,
+): () => Promise<Listing | null> {
+  let last = { listing: null as Listing | null, atMs: Number.NEGATIVE_INFINITY };
   let lastWarning = "";
   const warn = (message: string) => {
     if (message !== lastWarning) logger("warn", message);
     lastWarning = message;
   };
-  const check = async () => {
-    const { promise: timeout, resolve } = Promise.withResolvers<string>();
+  return async () => {
+    if (clock.nowMs() - last.atMs < RECHECK_MS) return last.listing;
+    const { promise: timeout, resolve } = Promise.withResolvers<Listing>();
     const timer = clock.setTimeout(() => resolve(unlistable("no response")), LISTING_TIMEOUT_MS);
-    const objection = await Promise.race([findObjection(config, environment, warn), timeout]);
+    const listing = await Promise.race([findLatest(config, environment, warn), timeout]);
     clock.clearTimeout(timer);
-    last = { objection, atMs: clock.nowMs() };
-    return objection;
-  };
-  return {
-    pinnedCluster: config.pinnedCluster,
-    mustFound: config.mustRestore,
-    findObjection(done) {
-      if (clock.nowMs() - last.atMs < RECHECK_MS) done(last.objection);
-      else void check().then(done);
-    },
+    last = { listing, atMs: clock.nowMs() };
+    return listing;
   };
 }
 
-/** Returns why the node must not found a cluster, with the ways out, or null if it may. */
-async function findObjection(
-  { abandonedClusters, backups, mustRestore, pinnedCluster, restoreFile }: EvidenceConfig,
+async function findLatest(
+  { abandonedClusters, backups, mustRestore, restoreFile }: EvidenceConfig,
   environment: Environment,
   warn: (message: string) => void,
-): Promise<string | null> {
-  if (pinnedCluster !== null) {
-    return (
-      `--cluster-id is ${pinnedCluster}, but no reachable peer has data: start its members and ` +
-      "mount their volumes, or remove --cluster-id to restore a backup or to found a new cluster"
-    );
-  }
+): Promise<Listing | null> {
   if (backups === null) return null;
   let latest: LocatedBackup | undefined;
   try {
     [latest] = await listBackups(backups.to, environment);
   } catch (error) {
-    return mustRestore ? null : unlistable(error instanceof Error ? error.message : String(error));
+    return unlistable(error instanceof Error ? error.message : String(error));
   }
-  if (latest === undefined || abandonedClusters.includes(latest.cluster)) return null;
-  const restoresLatest = await isUpToDate(restoreFile, latest, environment);
-  if (mustRestore) {
-    if (restoresLatest) return null;
-    warn(`restoring ${restoreFile}, although the latest backup is ${latest.path}`);
-    return null;
+  if (latest === undefined) return null;
+  const { cluster, lastIndex, path } = latest;
+  // A restore raises the log index. A cluster that gets that far by itself is treated the same.
+  const wasRestored = lastIndex >= RESTORE_STEP;
+  const location = formatLocation(backups);
+  const found = { kind: "found", ...identify(latest), location, wasRestored } as const;
+  if (await isUpToDate(restoreFile, latest, environment)) {
+    const isLocation = await namesLocation(restoreFile);
+    return { ...found, restores: isLocation ? "latest_at_location" : "latest_file" };
   }
-  const situation = `${describeLatest(latest)}, but no reachable peer has data: mount the volumes`;
-  const consent = `--new-cluster-after ${latest.cluster}`;
-  if (restoresLatest) {
-    if (!wasRestored(latest) || !(await namesLocation(restoreFile))) return null;
-    return (
-      `${situation}, or confirm the restore with ${consent}, because --restore may be left over ` +
-      "from the restore that created that cluster"
-    );
+  if (mustRestore && !abandonedClusters.includes(cluster)) {
+    warn(`restoring ${restoreFile}, although the latest backup is ${path}`);
   }
-  const restore = `--restore ${formatLocation(backups)}${wasRestored(latest) ? ` ${consent}` : ""}`;
-  const action = restoreFile === null ? "found an empty cluster" : `restore ${restoreFile}`;
-  return (
-    `${situation}, or restore that backup with ${restore}, ` +
-    `or ${action} on purpose with ${consent}`
-  );
+  return { ...found, restores: "other" };
 }
-
-/** A restore raises the log index. A cluster that gets that far by itself needs the same flag. */
-const wasRestored = ({ lastIndex }: LocatedBackup): boolean => lastIndex >= RESTORE_STEP;
 
 /** Whether `--restore` stands for the latest backup at a location, which is never outdated. */
 async function namesLocation(path: string | null): Promise<boolean> {
@@ -114,12 +89,15 @@ async function namesLocation(path: string | null): Promise<boolean> {
   return (await stat(path).catch(() => null))?.isDirectory() ?? false;
 }
 
-const unlistable = (reason: string): string =>
-  `--backup-to cannot be listed, so it may have backups of an earlier cluster (${reason}): ` +
-  "fix it, or found the cluster without --backup-to";
+const identify = ({
+  cluster,
+  wallMs,
+}: LocatedBackup): Pick<LatestBackup, "cluster" | "takenAt"> => ({
+  cluster,
+  takenAt: new Date(wallMs).toISOString(),
+});
 
-const describeLatest = ({ cluster, wallMs }: LocatedBackup): string =>
-  `--backup-to has a backup of cluster ${cluster} from ${new Date(wallMs).toISOString()}`;
+const unlistable = (reason: string): Listing => ({ kind: "unlistable", reason });
 
 const formatLocation = ({ to }: BackupConfig): string =>
   typeof to === "string" ? to : `s3://${to.bucket}/${to.path}`;
@@ -175,5 +153,6 @@ export async function warnOfEarlierCluster(
   if (latest === undefined || latest.wallMs + 1000 > startedAtMs) return;
   if (await isUpToDate(restoreFile, latest, environment)) return;
   const advice = `if data is missing, mount its volume or restore ${latest.path}`;
-  logger("warn", `this node started without data, but ${describeLatest(latest)}; ${advice}`);
+  const evidence = describeLatest(identify(latest));
+  logger("warn", `this node started without data, but ${evidence}; ${advice}`);
 }

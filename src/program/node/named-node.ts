@@ -3,20 +3,29 @@ import { randomBytes } from "node:crypto";
 import type { NodeActor } from "../../actors/node.actor";
 import type { Clock } from "../../actors/runtime/clock";
 import type { Logger } from "../../actors/runtime/logger";
-import { type EnrolledStart, openEnrollment } from "../../assembly/open-enrollment";
+import {
+  type EnrolledStart,
+  type EnrollmentSetup,
+  openEnrollment,
+} from "../../assembly/open-enrollment";
+import { assert } from "../../base/assert";
 import { authorizationHeader } from "../../client/http/authorization";
 import { DataDirectory } from "../../platform/files";
 import { type NodeCertificates, openCertificates } from "../../platform/net/certificate-files";
 import { tcpNetwork } from "../../platform/net/tcp";
 import type { Config, NamedConfig } from "../config/config";
-import { foundingRules } from "../founding/earlier-cluster";
+import { createLister } from "../founding/earlier-cluster";
+import { FounderBackup } from "../founding/founder-backup";
 import { exitWith } from "../process/exit";
+import { type OpenedBackup, openRestore } from "../recovery/backups";
 import { StartupProbes } from "./startup-probes";
 
 /** What one start of a named node takes over from its enrollment. */
 export interface NamedStart extends EnrolledStart {
   readonly certificates: NodeCertificates;
   readonly probes: StartupProbes;
+  /** The backup that this founder has pledged. The launch closes it. */
+  readonly backup: OpenedBackup | null;
   /** Called before the node takes part in Raft. */
   onOpened(node: NodeActor): void;
 }
@@ -49,10 +58,10 @@ export function runNamedNode(config: NamedConfig, { clock, launch, logger }: Nam
   const onOpened = (opened: NodeActor) => {
     node = opened;
   };
-  const rules = foundingRules(config, { clock, environment: process.env, logger });
-  const restores = restoreFile !== null;
-  const setup = { ...config, timing: config, restores, rules, token: readToken() };
-  openEnrollment(setup, {
+  const founderBackup = createFounderBackup(config, { clock, logger }, () =>
+    probes.report("opening its backup"),
+  );
+  openEnrollment(toEnrollmentSetup(config, { clock, logger }, founderBackup), {
     clock,
     logger,
     files: new DataDirectory(config.dataDirectory),
@@ -63,11 +72,12 @@ export function runNamedNode(config: NamedConfig, { clock, launch, logger }: Nam
       // Only founders restore, so `--restore` can stay among the flags for the cluster's life.
       // For `balsa restore`, the store rejects data that does not come from that backup.
       const usesBackup = start.isFounding || (mustRestore && start.joinInfo === null);
-      if (restores && !usesBackup) {
+      if (restoreFile !== null && !usesBackup) {
         logger("warn", "--restore is ignored, because this node belongs to an existing cluster");
       }
       const own = { nodeId: start.nodeId, restoreFile: usesBackup ? restoreFile : null };
-      const named = { ...start, certificates, probes, onOpened };
+      const backup = founderBackup?.release(start.pledgedChecksum) ?? null;
+      const named = { ...start, backup, certificates, probes, onOpened };
       launched = launch({ ...config, ...own }, named).catch((error: unknown) =>
         start.enrollment.onNodeFailed(error) ? null : exitWith(error),
       );
@@ -75,6 +85,45 @@ export function runNamedNode(config: NamedConfig, { clock, launch, logger }: Nam
     stopNode: (done) => void stopNode().then(done).catch(exitWith),
     onWaiting: (reason) => void probes.report(reason),
   }).start();
+}
+
+type Runtime = Pick<NamedNodeOptions, "clock" | "logger">;
+
+/** `onOpening` must keep the probes answered, because a download can take long. */
+function createFounderBackup(
+  config: NamedConfig,
+  { clock, logger }: Runtime,
+  onOpening: () => Promise<void>,
+): FounderBackup | null {
+  const { dataDirectory, mustRestore, naming, restoreFile: path } = config;
+  if (path === null) return null;
+  const open = async (isFirstAttempt: boolean) => {
+    if (isFirstAttempt) await onOpening();
+    const file = await openRestore(config, new DataDirectory(dataDirectory), logger);
+    assert(file !== null, "--restore names a backup");
+    return file;
+  };
+  const failsFast = mustRestore || naming.peers.length === 1;
+  return new FounderBackup({ clock, environment: process.env, failsFast, open, path });
+}
+
+function toEnrollmentSetup(
+  config: NamedConfig,
+  runtime: Runtime,
+  backup: FounderBackup | null,
+): EnrollmentSetup {
+  const { abandonedClusters, mustRestore: mustFound, pinnedCluster, restoreFile } = config;
+  const list = createLister(config, { ...runtime, environment: process.env });
+  return {
+    ...config,
+    timing: config,
+    token: readToken(),
+    settings: { abandonedClusters, mustFound, pinnedCluster, restoreFile },
+    backups: {
+      list: (done) => void list().then(done).catch(exitWith),
+      open: (done) => (backup ? void backup.offer().then(done).catch(exitWith) : done(null)),
+    },
+  };
 }
 
 /** Returns `BALSA_TOKEN` as the API would read it from a request. */

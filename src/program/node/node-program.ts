@@ -187,7 +187,7 @@ export async function launchNode(
   }
   const isFirstStart = !directory.exists(IDENTITY_FILE);
   try {
-    await using restoreFrom = await openRestore(config, directory, logger);
+    await using restoreFrom = named?.backup ?? (await openRestore(config, directory, logger));
     const environment = createEnvironment(config, host, { certificates, directory, logger });
     const opened = openNode(
       { ...toSetup(config, memoryLimitBytes), joinInfo, restoreFrom },

@@ -7,7 +7,41 @@ import {
   type EnrollmentSetup,
   openEnrollment,
 } from "../../assembly/open-enrollment";
+import type { ClusterId } from "../../model/types";
+import { type RestoreSource, readChecksum } from "../../store/directory/restore";
 import type { SimulatedDisk } from "../disk/disk";
+
+/** The flags and backups that decide which cluster a simulated node founds or joins. */
+export interface FoundingRules {
+  /** The only cluster to which the node may belong. */
+  readonly pinnedCluster: ClusterId | null;
+  /** Whether the node runs as `balsa restore`, which joins no cluster and ignores objections. */
+  readonly mustFound: boolean;
+  /** Stands for the listing of `--backup-to`. Calls back with a reason not to found, or null. */
+  findObjection(done: (objection: string | null) => void): void;
+  /** The file of `--restore`. Its contents may change at any time. */
+  readonly backup?: RestoreSource;
+}
+
+export function toFoundingSetup(
+  rules: FoundingRules | undefined,
+): Pick<EnrollmentSetup, "backups" | "settings"> {
+  const { backup = null, mustFound = false, pinnedCluster = null } = rules ?? {};
+  const restoreFile = backup?.path ?? null;
+  return {
+    settings: { abandonedClusters: [], mustFound, pinnedCluster, restoreFile },
+    backups: {
+      list(done) {
+        if (rules === undefined) return done(null);
+        rules.findObjection((reason) =>
+          done(reason === null ? null : { kind: "unlistable", reason }),
+        );
+      },
+      open: (done) =>
+        done(backup && { kind: "opened", path: backup.path, checksum: readChecksum(backup) }),
+    },
+  };
+}
 
 /** The clock and the sockets of a simulated process. */
 export interface ProcessResources {

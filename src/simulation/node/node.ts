@@ -4,7 +4,7 @@
  */
 
 import type { BackupSchedule } from "../../actors/backups/backup-scheduler";
-import type { Enrollment, FoundingRules } from "../../actors/enrollment/enrollment.actor";
+import type { Enrollment } from "../../actors/enrollment/enrollment.actor";
 import type { NodeLimits } from "../../actors/limits";
 import type { LinkLimits } from "../../actors/links/link-environment";
 import type { Transport } from "../../actors/links/transport";
@@ -59,7 +59,12 @@ import type { Seeded } from "../runtime/seeded";
 import { SimulatedProcess } from "../runtime/simulated-process";
 import { InvariantViolation } from "../runtime/violation";
 import type { VirtualClock } from "../runtime/virtual-clock";
-import { openSimulatedEnrollment, type ProcessResources } from "./enrollment";
+import {
+  type FoundingRules,
+  openSimulatedEnrollment,
+  type ProcessResources,
+  toFoundingSetup,
+} from "./enrollment";
 import { type CommittedChain, LogTracker } from "./log-tracker";
 import type { Observer, Observers, ProcessEnd } from "./observer";
 import { watchProjection } from "./watched-projection";
@@ -265,10 +270,10 @@ export class SimulatedNode {
       .sort((a, b) => (a.name < b.name ? -1 : 1));
     const naming = { name: this.name, address: this.address, peers };
     const { enrollmentToken: token = null, timing } = options;
-    const rules = this.foundingRules;
-    const setup = { clusterToken: "", naming, peer: null, restores: false, timing, token };
+    const founding = toFoundingSetup(this.foundingRules);
+    const setup = { clusterToken: "", naming, peer: null, timing, token };
     this.#naming = naming;
-    this.#enrollment = openSimulatedEnrollment({ ...setup, rules }, this.#resources(), {
+    this.#enrollment = openSimulatedEnrollment({ ...setup, ...founding }, this.#resources(), {
       disk: this.disk,
       diskSeed: [0, 1, 2].map(() => hexWord(this.#random)).join(""),
       logger: (...line) => this.#logger(this.#process)(...line),
@@ -307,7 +312,7 @@ export class SimulatedNode {
     const found: { store?: NodeStore; log?: LogStore } = {};
     const environment = this.#environment(process, ownClock);
     const opened = openNode(
-      { ...this.#setup(ownClock), ...enrolled },
+      { ...this.#setup(ownClock), ...enrolled, ...this.#pledgedBackup(enrolled) },
       {
         ...environment,
         enrollment: enrolled?.enrollment ?? null,
@@ -352,6 +357,12 @@ export class SimulatedNode {
     observers.emit("onBooted", this);
     // Startup is synchronous except for the transport's promise, which is not needed here.
     void opened.start();
+  }
+
+  #pledgedBackup(enrolled: EnrolledStart | null): Pick<NodeSetup, "restoreFrom"> {
+    const backup = this.foundingRules?.backup;
+    if (backup === undefined || !enrolled?.isFounding) return {};
+    return { restoreFrom: { ...backup, pledgedChecksum: enrolled.pledgedChecksum } };
   }
 
   #setup(clock: Clock): NodeSetup {

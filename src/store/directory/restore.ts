@@ -70,6 +70,8 @@ export function restoredRevision(
 export interface RestoreSource extends SnapshotSource {
   /** Returns null unless the file is in etcd's format. */
   readonly asImage?: () => ImageFile | null;
+  /** If set, a file with another checksum is not restored. */
+  readonly pledgedChecksum?: number | null;
 }
 
 export interface RestoreOptions {
@@ -96,6 +98,10 @@ export function restoreSnapshot(fileSystem: FileSystem, options: RestoreOptions)
   const { backup, resolveClusterId, founders, snapshotBlockBytes } = options;
   const loaded = loadBackupNow(backup);
   const { checksum, state } = loaded;
+  if (checksum !== (backup.pledgedChecksum ?? checksum)) {
+    const message = `${backup.path} has changed since the founders agreed on it`;
+    throw new StartupError("data_unreadable", `${message}: start this node again`);
+  }
   const clusterId = rebase(loaded, resolveClusterId(checksum));
   const configuration = { index: logIndex(0), configuration: founders };
   const view = state.openView();
@@ -133,13 +139,29 @@ export function* rehearseRestore(file: RestoreSource) {
   return { clusterId: loaded.clusterId, revision, keys, hasAuthentication: access.isEnabled };
 }
 
+const findChecksum = (backup: RestoreSource): number | undefined =>
+  backup.asImage?.()?.checksum() ??
+  readEnd(backup.read(Math.max(0, backup.size() - END_BYTES), END_BYTES))?.checksum;
+
+/**
+ * Returns the checksum that a backup declares, which a restore verifies. If it has none, loading
+ * it throws the `StartupError` that explains why.
+ */
+export function readChecksum(backup: RestoreSource): number {
+  try {
+    const checksum = findChecksum(backup);
+    if (checksum !== undefined) return checksum;
+  } catch {
+    // The loader reports the same failure, with advice.
+  }
+  return loadBackupNow(backup).checksum;
+}
+
 /** Whether `backup` is a readable backup with a different checksum. */
 export function isAnotherBackup(backup: RestoreSource, checksum: number): boolean {
   let found: number | undefined;
   try {
-    found =
-      backup.asImage?.()?.checksum() ??
-      readEnd(backup.read(Math.max(0, backup.size() - END_BYTES), END_BYTES))?.checksum;
+    found = findChecksum(backup);
   } catch {
     // The backup was moved or deleted after the restore. It is no longer needed.
     return false;

@@ -4,6 +4,7 @@ import { Enrollment } from "../../../src/actors/enrollment/enrollment.actor";
 import { inquire, serveInquiries } from "../../../src/actors/links/inquiries";
 import { defaultLinkLimits } from "../../../src/actors/links/link-environment";
 import { SimulatedDisk } from "../../../src/simulation/disk/disk";
+import { toFoundingSetup } from "../../../src/simulation/node/enrollment";
 import {
   IDENTITY_FILE,
   missingIdentity,
@@ -28,8 +29,8 @@ function applying(rules = {}) {
   const { logger, take } = recordingLogger();
   const enrollment = new Enrollment({
     ...{ naming: { ...SELF, peers: [SELF, PEER] }, listen: SELF.address, files, links, logger },
-    ...{ clusterToken: "", sharedSettings: [], token: null, diskSeed: "0".repeat(24) },
-    rules: { pinnedCluster: null, mustFound: false, findObjection: (done) => done(null), ...rules },
+    ...{ clusterToken: "", token: null, diskSeed: "0".repeat(24) },
+    ...toFoundingSetup({ findObjection: (done) => done(null), ...rules }),
     startNode: (id) => logger("call", `start ${id}`),
     stopNode: (done) => clock.defer(done) ?? logger("call", "stop"),
     onWaiting: (reason) => logger("call", reason),
@@ -146,7 +147,7 @@ test.each([false, true])("a node starts from data that appears (with a peer: %p)
 test("an objection is reported to the peers, and does not prevent joining", () => {
   const { askState, startPeer, within } = applying({ findObjection: (done) => done("backups") });
   expect(within(5000)).toEqual(waiting("backups"));
-  expect(askState()).toBe("backups");
+  expect(askState()).toContain("(backups)");
   startPeer();
   expect(within(1000)).toEqual(joined(3));
 });

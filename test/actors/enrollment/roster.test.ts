@@ -137,14 +137,20 @@ describe("a node has had a leader recently", () => {
 
 test("a founder is unformed until its log grows beyond its initial state", () => {
   const { host, identity, projection, roster } = leading(["a"]);
-  const isUnformed = (diskId: string, isRestoring: boolean, lastIndex: number) => {
+  const isUnformed = (
+    diskId: string,
+    isRestoring: boolean,
+    lastIndex: number,
+    lostEntries = null,
+  ) => {
     identity.founders.voters = [{ diskId }];
     projection.isRestoring = isRestoring;
-    Object.assign(host.context, { log: { lastIndex }, snapshot: { lastIndex: 7 } });
+    Object.assign(host.context, { log: { lastIndex }, lostEntries, snapshot: { lastIndex: 7 } });
     return roster.unformedFounders() === identity.founders;
   };
   expect([isUnformed("disk 1", false, 0), isUnformed("disk 1", true, 7)]).toEqual([true, true]);
   expect([isUnformed("disk 1", false, 7), isUnformed("disk 1", true, 8)]).toEqual([false, false]);
+  expect(isUnformed("disk 1", false, 0, { upTo: 5 })).toBe(false);
   expect(isUnformed("disk 2", false, 0)).toBe(false);
 });
 

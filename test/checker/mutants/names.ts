@@ -2,10 +2,14 @@
 import { assign, type EventObject, StateNode } from "xstate";
 import { Handshake } from "../../../src/actors/links/handshake";
 import { enrollmentMachine } from "../../../src/machines/enrollment/enrollment.machine";
+import { decideFounding } from "../../../src/machines/enrollment/founding";
 import {
+  type Applicant,
+  checksumOf,
   findFormerSelf,
+  findFounders,
   findSponsor,
-  pledgesIn,
+  pledgeFor,
   type Survey,
 } from "../../../src/machines/enrollment/survey";
 import { changeMembers } from "../../../src/machines/raft/change-members";
@@ -31,8 +35,17 @@ import { loseVolumes, pinnedTo } from "../lost-volumes";
 import { type Mutant, replace, ruleOn } from "./mutant";
 import type { Script, Stage } from "./script";
 
-type Context = Parameters<typeof findSponsor>[1] & { readonly survey: Survey };
-const { actions, guards } = enrollmentMachine.implementations;
+const { actions } = enrollmentMachine.implementations;
+
+/** Replaces the decision that follows each survey. */
+export const deciding = (decide: (applicant: Applicant) => object) => (countCall: () => void) => [
+  replace(actions, "decide", () =>
+    assign(({ context }) => {
+      countCall();
+      return { decision: decide(context as Applicant) };
+    }),
+  ),
+];
 
 const named = (nodes: number) => ({ nodes, naming: { hosts: nodes }, streams: true });
 const awaitVoters = ({ demand, kit, run }: Stage): void =>
@@ -48,7 +61,8 @@ const silenceFounds: Mutant = {
       assign(({ event }) => {
         countCall();
         const survey: Survey = event.survey;
-        return { survey: survey.filter(({ reply }) => reply.kind !== "failed") };
+        const { backup, listing } = event;
+        return { backup, listing, survey: survey.filter(({ reply }) => reply.kind !== "failed") };
       }),
     ),
   ],
@@ -95,27 +109,13 @@ const keepsIdentity: Mutant = {
   bug: "A node with an empty disk resumes the identity of the member that has its name.",
   source: "tigerbeetle/tigerbeetle#2767",
   caughtBy: [ONE_DISK_PER_ID],
-  patches: (countCall) => {
-    const formerSelf = (context: Context) => findFormerSelf(context.survey, context);
-    return [
-      replace(
-        guards,
-        "isAdmitted",
-        () =>
-          ({ context }: { context: Context }) =>
-            formerSelf(context),
-      ),
-      replace(actions, "accept", () =>
-        assign(({ context }) => {
-          countCall();
-          const known = context as Context;
-          const { clusterId, founders } = findSponsor(known.survey, known)?.reply ?? {};
-          const { diskId, id: nodeId } = formerSelf(known) ?? {};
-          return { admission: { nodeId, diskId, clusterId, founders } };
-        }),
-      ),
-    ];
-  },
+  patches: deciding((applicant) => {
+    const formerSelf = findFormerSelf(applicant);
+    if (formerSelf === null) return decideFounding(applicant, applicant);
+    const { clusterId, founders } = findSponsor(applicant)?.reply ?? {};
+    const { diskId, id: nodeId } = formerSelf;
+    return { kind: "start", admission: { nodeId, diskId, clusterId, founders, checksum: null } };
+  }),
   script: {
     seedsMax: 1,
     setup: named(3),
@@ -133,12 +133,16 @@ const foundsOnAnyPledge: Mutant = {
   bug: "A node founds a cluster once its peers have pledged, even if to other founders.",
   source: "docs/membership.md",
   caughtBy: [FOUNDERS_AGREE],
-  patches: (countCall) => [
-    replace(guards, "haveAllPledged", () => ({ context }: { context: Context }) => {
-      countCall();
-      return pledgesIn(context.survey, context).every((pledge) => pledge !== null);
-    }),
-  ],
+  patches: deciding((applicant) => {
+    const founders = findFounders(applicant);
+    const pledge = founders && pledgeFor(founders, checksumOf(applicant.backup));
+    const survey = applicant.survey.map(({ reply, ...peer }) => ({
+      ...peer,
+      reply: reply.kind === "empty" && reply.pledge !== null ? { ...reply, pledge } : reply,
+    }));
+    const decision = decideFounding(applicant, { ...applicant, survey });
+    return decision.kind === "found" ? decision : decideFounding(applicant, applicant);
+  }),
   script: { seedsMax: 30, play: ({ run }) => playFounding(run.scenario.seed) },
 };
 
@@ -211,7 +215,7 @@ const surveyingWith = (changes: object) => (countCall: () => void) => [
   replace(actions, "noteSurvey", () =>
     assign(({ event }) => {
       countCall();
-      return { survey: event.survey, objection: event.objection, ...changes };
+      return { survey: event.survey, listing: event.listing, backup: event.backup, ...changes };
     }),
   ),
 ];
@@ -221,7 +225,7 @@ const ignoresEvidence: Mutant = {
   bug: "Empty nodes found a cluster despite the evidence of an earlier one.",
   source: "docs/membership.md",
   caughtBy: [ONE_CLUSTER],
-  patches: surveyingWith({ objection: null }),
+  patches: surveyingWith({ listing: null, pinnedCluster: null }),
   script: lateVolumes,
 };
 

@@ -1,6 +1,8 @@
 /** What a node that is not a member concludes from the replies of its peers. */
 import { expect, test } from "bun:test";
+import { decideFounding } from "../../../src/machines/enrollment/founding";
 import * as rules from "../../../src/machines/enrollment/survey";
+import { describeWait } from "../../../src/machines/enrollment/wait-reasons";
 import { nextGeneration } from "../../../src/model/lineage";
 
 const NAMES = ["a", "b", "c"];
@@ -38,19 +40,18 @@ const APPLICANT = {
   plan: "p",
   diskId: "a",
   pledge: null,
+  restoreFile: null,
+  listing: null,
+  backup: null,
 };
 
-/** Applies the rules for node "a" in the order of the enrollment machine. */
+/** Summarizes the decision of node "a". */
 function conclude(formerCluster: string | null, ...replies: ((name: string) => object)[]): string {
-  const args = [surveyOf(replies), { ...APPLICANT, formerCluster }];
-  const admission = rules.findAdmission(...args);
+  const applicant = { ...APPLICANT, formerCluster, survey: surveyOf(replies) };
+  const { admission, pledge, reason, replaces, sponsor } = decideFounding(applicant, applicant);
   if (admission) return `start as node ${admission.nodeId} of ${admission.clusterId}`;
-  const mustWait = rules.hasRival(...args) || rules.findSuccessor(...args) !== null;
-  const sponsor = mustWait ? null : rules.findSponsor(...args);
-  if (sponsor) return `ask ${sponsor.name} to replace ${rules.findFormerSelf(...args)?.id}`;
-  const founders = mustWait ? null : rules.findFounders(...args);
-  if (founders) return `found ${founders.voters.map(({ diskId, id }) => `${id}=${diskId}`)}`;
-  return rules.describeObstacle(...args);
+  if (sponsor) return `ask ${sponsor.name} to replace ${replaces ?? undefined}`;
+  return pledge ? `pledge ${pledge}` : describeWait(reason, applicant);
 }
 
 test("a damaged node at a new address replaces its own record, but not that of a successor", () => {
@@ -59,7 +60,7 @@ test("a damaged node at a new address replaces its own record, but not that of a
     having(memberOf("a", 1, { diskId: "d", peerAddress: "old:1" })),
   ]);
   const successorOf = (diskId: string) =>
-    rules.findSuccessor(survey, { ...APPLICANT, formerCluster: "x", damage: { diskId } });
+    rules.findSuccessor({ ...APPLICANT, survey, formerCluster: "x", damage: { diskId } });
   expect([successorOf("d"), successorOf("earlier")?.id]).toEqual([null, 1]);
 });
 
@@ -67,8 +68,8 @@ const NOT_ALL_EMPTY = "a new cluster is founded only when all peers answer that 
 const asFounder = configurationOf(memberOf("a", 1, { diskId: "a" }), ...OTHERS);
 
 test.each([
-  ["found 1=a,2=b,3=c", [empty(), empty(), empty()]],
-  ["found 1=a,2=b", [down, empty()]],
+  ["pledge a,b,c", [empty(), empty(), empty()]],
+  ["pledge a,b", [down, empty()]],
   [`${NOT_ALL_EMPTY} (c at c:1: down)`, [empty(), empty(), down]],
   [`${NOT_ALL_EMPTY} (b has data of cluster x)`, [empty(), removed]],
   [`${NOT_ALL_EMPTY} (z answers at b:1, instead of b)`, [empty(), empty({ name: "z" })]],
@@ -139,5 +140,5 @@ test("the founders are lost once a majority of them answer from other disks", ()
 
 test("only other peers that are empty have a pledge", () => {
   const survey = surveyOf([empty({ pledge: "own" }), empty({ pledge: "theirs" }), down]);
-  expect(rules.pledgesIn(survey, APPLICANT)).toEqual(["theirs", null]);
+  expect(rules.pledgesIn({ ...APPLICANT, survey })).toEqual(["theirs", null]);
 });

@@ -3,8 +3,9 @@ import { afterAll, expect, test } from "bun:test";
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
+import { replyToInquiry } from "../../../src/machines/enrollment/replies";
 import { readInvocation } from "../../../src/program/config/config";
-import { foundingRules, warnOfEarlierCluster } from "../../../src/program/founding/earlier-cluster";
+import { createLister, warnOfEarlierCluster } from "../../../src/program/founding/earlier-cluster";
 import { RESTORE_STEP } from "../../../src/store/directory/restore";
 import { FakeClock } from "../../support/fake-clock";
 import { recordingLogger } from "../../support/recording-logger";
@@ -32,8 +33,12 @@ const nodeWith = (...args: string[]) => nodeIn({}, ...args);
 function nodeIn(environment: Record<string, string>, ...args: string[]) {
   const { config } = readInvocation([...args, "--name", "a"], {});
   const [clock, { logger, take }] = [new FakeClock(), recordingLogger()];
-  const rules = foundingRules(config, { clock, environment, logger });
-  return { clock, take, objection: () => new Promise((done) => rules.findObjection(done)) };
+  const list = createLister(config, { clock, environment, logger });
+  const survey = [{ name: "a", reply: { kind: "empty" } }];
+  const applicant = { ...config, mustFound: config.mustRestore, formerCluster: null, survey };
+  const objection = async () =>
+    replyToInquiry({ ...applicant, listing: await list() }).reason ?? null;
+  return { clock, take, objection };
 }
 
 test.each([

@@ -1,0 +1,22 @@
+/** The replies of a node that is not a member to the inquiries of its peers. */
+import type { InquiryReply } from "../../model/enrollment";
+import { findObjection } from "./founding";
+import type { Applicant } from "./survey";
+import { describeWait } from "./wait-reasons";
+
+/** The state of the node's disk, regardless of any objection. */
+export function stateOf(applicant: Applicant): InquiryReply {
+  const { backup, damage, diskId, formerCluster, naming, plan, pledge } = applicant;
+  const { name } = naming;
+  if (damage?.clusterId === null) return { kind: "failed", reason: "its data is damaged" };
+  return formerCluster === null
+    ? { kind: "empty", name, diskId, plan, pledge, backup: backup ?? undefined }
+    : { kind: "removed", name, diskId, clusterId: formerCluster };
+}
+
+/** The peers may not see this node's evidence, so they receive its objection and report it too. */
+export function replyToInquiry(applicant: Applicant): InquiryReply {
+  const objection = findObjection(applicant);
+  if (objection === null) return stateOf(applicant);
+  return { kind: "failed", reason: describeWait(objection, applicant) };
+}

@@ -1,0 +1,151 @@
+/** The reasons why a node waits to become a member, and their wording. */
+import type { BackupOffer } from "../../model/enrollment";
+import type { Member } from "../../model/types";
+import {
+  type Answer,
+  type Applicant,
+  type Damage,
+  type LatestBackup,
+  offersIn,
+  othersIn,
+} from "./survey";
+
+/** The details of each reason, beyond the node's settings and evidence. */
+interface Details {
+  address_taken: unknown;
+  replaced: { readonly successor: Member };
+  cluster_running: unknown;
+  split_by_recovery: unknown;
+  several_clusters: unknown;
+  no_leader: unknown;
+  damaged: { readonly damage: Damage };
+  removed: unknown;
+  pinned_elsewhere: unknown;
+  pinned: unknown;
+  unlistable: { readonly cause: string };
+  earlier_cluster: { readonly latest: LatestBackup };
+  restore_unconfirmed: { readonly latest: LatestBackup };
+  not_all_empty: unknown;
+  backup_unreadable: unknown;
+  backup_pending: unknown;
+  backups_differ: unknown;
+}
+
+export type WaitReason<Kind extends keyof Details = keyof Details> = {
+  [One in Kind]: { readonly kind: One } & Details[One];
+}[Kind];
+
+const WORDING: {
+  readonly [Kind in keyof Details]: (applicant: Applicant, reason: WaitReason<Kind>) => string;
+} = {
+  address_taken: ({ naming }) =>
+    `another process answers at ${naming.address}, the address of ${naming.name} in --peers`,
+  replaced: (_, { successor }) =>
+    `node ${successor.id} at ${successor.peerAddress} has replaced this node: stop this one, ` +
+    "or stop the other and restart this one with an empty data directory",
+  cluster_running: () =>
+    "`balsa restore` founds a new cluster, but the peers still run one: stop them and empty " +
+    "their data directories, or join them with `balsa serve`",
+  split_by_recovery: (applicant) =>
+    "--peers lists members of two clusters that `balsa recover` has split: stop the nodes of " +
+    `one side, and this node joins the other${listPeers(applicant)}`,
+  several_clusters: (applicant) =>
+    `--peers lists members of different clusters${listPeers(applicant)}`,
+  no_leader: (applicant) =>
+    "the cluster has no leader, and a majority of its voters must agree to admit this node; " +
+    "check that they run and that their volumes are mounted; " +
+    `if they are lost for good, run \`balsa recover\` on a survivor${listPeers(applicant)}`,
+  damaged: (applicant, { damage }) =>
+    "it keeps its files until a healthy majority admits it again; " +
+    `${describeLastResort(damage)}${listPeers(applicant)}`,
+  removed: (applicant) =>
+    `this node keeps the data of cluster ${applicant.formerCluster} until that admits it ` +
+    `again${listPeers(applicant)}`,
+  pinned_elsewhere: (applicant) =>
+    `no peer is a member of cluster ${applicant.pinnedCluster}, which --cluster-id ` +
+    `requires${listPeers(applicant)}`,
+  pinned: ({ pinnedCluster }) =>
+    `--cluster-id is ${pinnedCluster}, but no reachable peer has data: start its members and ` +
+    "mount their volumes, or remove --cluster-id to restore a backup or to found a new cluster",
+  unlistable: (_, { cause }) =>
+    `--backup-to cannot be listed, so it may have backups of an earlier cluster (${cause}): ` +
+    "fix it, or found the cluster without --backup-to",
+  earlier_cluster: ({ restoreFile }, { latest }) => {
+    const consent = `--new-cluster-after ${latest.cluster}`;
+    const restore = `--restore ${latest.location}${latest.wasRestored ? ` ${consent}` : ""}`;
+    const action = restoreFile === null ? "found an empty cluster" : `restore ${restoreFile}`;
+    return (
+      `${describeLoss(latest)}, or restore that backup with ${restore}, ` +
+      `or ${action} on purpose with ${consent}`
+    );
+  },
+  restore_unconfirmed: (_, { latest }) =>
+    `${describeLoss(latest)}, or confirm the restore with --new-cluster-after ${latest.cluster}, ` +
+    "because --restore may be left over from the restore that created that cluster",
+  not_all_empty: (applicant) =>
+    "a new cluster is founded only when all peers answer that they are " +
+    `empty${listPeers(applicant)}`,
+  backup_unreadable: (applicant) =>
+    `a founder cannot open its backup: ${SHARE_BACKUP}${listBackups(applicant)}`,
+  backup_pending: (applicant) =>
+    `not all founders have opened their backups yet${listBackups(applicant)}`,
+  backups_differ: (applicant) =>
+    `the founders have different backups: ${SHARE_BACKUP}${listBackups(applicant)}`,
+};
+
+const SHARE_BACKUP = "copy the one that you want to every node, and restore that file";
+
+export const WAIT_REASONS: readonly string[] = Object.keys(WORDING);
+
+/** Explains why the node waits, and what the operator can do. */
+export function describeWait<Kind extends keyof Details>(
+  reason: WaitReason<Kind>,
+  applicant: Applicant,
+): string {
+  const text = WORDING[reason.kind](applicant, reason);
+  return applicant.damage ? `${describeDamage(applicant.damage)}; ${text}` : text;
+}
+
+export const describeDamage = ({ cause }: Damage): string => `its data is damaged (${cause})`;
+
+/** Clones of the disks make the originals look outdated, although these have all writes. */
+const describeLastResort = ({ isOutdated, lastResort }: Damage): string =>
+  isOutdated
+    ? "if none is left, stop any copies of these nodes, and run `balsa recover` on the node " +
+      "with the latest log"
+    : `if no node has intact data, ${lastResort}`;
+
+export const describeLatest = (latest: Pick<LatestBackup, "cluster" | "takenAt">): string =>
+  `--backup-to has a backup of cluster ${latest.cluster} from ${latest.takenAt}`;
+
+const describeLoss = (latest: LatestBackup): string =>
+  `${describeLatest(latest)}, but no reachable peer has data: mount the volumes`;
+
+const inParentheses = (details: readonly string[]): string =>
+  details.length === 0 ? "" : ` (${details.join("; ")})`;
+
+const listPeers = (applicant: Applicant): string =>
+  inParentheses(othersIn(applicant).flatMap((one) => describeAnswer(one, applicant)));
+
+const listBackups = (applicant: Applicant): string =>
+  inParentheses(offersIn(applicant).map(({ backup, name }) => describeOffer(name, backup)));
+
+function describeOffer(name: string, backup: BackupOffer | null): string {
+  if (backup === null) return `${name} has not opened one, or runs 0.4.0 or older`;
+  if (backup.kind === "unreadable") return `${name}: ${backup.reason}`;
+  return `${name} has ${backup.path} with checksum ${backup.checksum.toString(16)}`;
+}
+
+function describeAnswer({ address, name, reply }: Answer, { plan }: Applicant): readonly string[] {
+  switch (reply.kind) {
+    case "failed":
+      return [`${name} at ${address}: ${reply.reason}`];
+    case "member":
+      return [`${name} is a member of cluster ${reply.clusterId}`];
+    case "removed":
+      return [`${name} has data of cluster ${reply.clusterId}`];
+    case "empty":
+      if (reply.name !== name) return [`${reply.name} answers at ${address}, instead of ${name}`];
+      return reply.plan === plan ? [] : [`${name} has other --peers, --cluster-token or --restore`];
+  }
+}
