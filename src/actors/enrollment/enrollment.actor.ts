@@ -19,7 +19,8 @@ import type {
   Listing,
   Survey,
 } from "../../machines/enrollment/survey";
-import { continuesCluster } from "../../model/cluster-id";
+import { relation } from "../../machines/relation";
+import { INHERITS_FROM } from "../../model/cluster-id";
 import type { BackupOffer, InquiryReply, ListedPeer, Naming } from "../../model/enrollment";
 import { StartupError } from "../../model/errors";
 import type { Address, NodeId } from "../../model/types";
@@ -287,7 +288,7 @@ export class Enrollment {
     const { pinnedCluster } = this.#options.settings;
     if (pinnedCluster === null) return;
     const { clusterId } = readIdentity(files);
-    if (continuesCluster(clusterId, pinnedCluster)) return;
+    if (INHERITS_FROM[relation(clusterId, pinnedCluster)]) return;
     throw new StartupError(
       "wrong_cluster",
       `${files.describe("")} belongs to cluster ${clusterId}, but --cluster-id is ` +

@@ -2,17 +2,15 @@
  * Draws conclusions from a survey: the replies of all listed peers to one round of inquiries.
  * docs/membership.md explains why these rules are safe.
  */
-import { continuesCluster, isSameCluster } from "../../model/cluster-id";
+import { INHERITS_FROM } from "../../model/cluster-id";
 import {
   type BackupOffer,
   findNamesake,
-  haveForked,
   type InquiryReply,
   type ListedPeer,
   type MemberState,
   type Naming,
 } from "../../model/enrollment";
-import { isSplitByRecovery } from "../../model/lineage";
 import {
   type ClusterId,
   type Configuration,
@@ -24,6 +22,7 @@ import {
   nodeId,
 } from "../../model/types";
 import { majority } from "../raft/context";
+import { type Relation, relation } from "../relation";
 
 export interface Answer extends ListedPeer {
   readonly reply: InquiryReply;
@@ -123,7 +122,7 @@ export function membersIn(applicant: Applicant): readonly MemberAnswer[] {
   const own = applicant.formerCluster ?? applicant.pinnedCluster;
   return applicant.survey
     .filter((answer): answer is MemberAnswer => answer.reply.kind === "member")
-    .filter(({ reply }) => own === null || continuesCluster(reply.clusterId, own));
+    .filter(({ reply }) => own === null || INHERITS_FROM[relation(reply, own)]);
 }
 
 /** Whether any peer has the data of a cluster, which rules out founding one. */
@@ -151,13 +150,17 @@ export function findAdmission(applicant: Applicant): Admission | null {
   return null;
 }
 
+const IS_SPLIT: Readonly<Record<Relation, boolean>> = {
+  same: false,
+  ancestor: true,
+  successor: true,
+  forked: true,
+  foreign: false,
+};
+
 /** Whether both sides of a recovery answer. A side without a leader may still be the right one. */
 export const spansRecovery = (members: readonly MemberAnswer[]): boolean =>
-  members.some(({ reply: a }) =>
-    members.some(({ reply: b }) =>
-      a.clusterId === b.clusterId ? haveForked(a, b) : isSplitByRecovery(a.clusterId, b.clusterId),
-    ),
-  );
+  members.some(({ reply: a }) => members.some(({ reply: b }) => IS_SPLIT[relation(a, b)]));
 
 /** Finds the best-informed member that has a leader, unless there are two clusters. */
 export function findSponsor(applicant: Applicant): MemberAnswer | null {
@@ -168,7 +171,7 @@ export function findSponsor(applicant: Applicant): MemberAnswer | null {
     .toSorted((a, b) => b.reply.committedIndex - a.reply.committedIndex);
   if (best === undefined) return null;
   const { clusterId } = best.reply;
-  return others.every(({ reply }) => isSameCluster(reply.clusterId, clusterId)) ? best : null;
+  return others.every(({ reply }) => relation(reply, clusterId) === "same") ? best : null;
 }
 
 /** Finds the member that has this node's name, according to the sponsor. */
