@@ -49,17 +49,9 @@ export const INHERITS_FROM: Readonly<Record<Relation, boolean>> = {
   foreign: false,
 };
 
-/** A provisional id matches every id that can be made from it. Two final ids must be equal. */
-export const isSameCluster = (a: ClusterId, b: ClusterId): boolean =>
-  isProvisional(a) || isProvisional(b) ? getSuffix(a) === getSuffix(b) : a === b;
-
 /** `randomHex` has at least 12 digits, which are not all zeros. */
 export const recoveredId = (id: ClusterId, randomHex: string): ClusterId =>
   clusterId(nextGeneration(id, randomHex));
-
-/** Whether `id` is the cluster `origin`, or was recovered from it. */
-export const continuesCluster = (id: ClusterId, origin: ClusterId): boolean =>
-  isSuccessor(id, origin) || isSameCluster(id, origin);
 
 /** A restore replaces the ID in the state, and a recovery replaces the one in the identity. */
 export const currentClusterId = (inIdentity: ClusterId, inState: ClusterId | null): ClusterId =>

@@ -1,14 +1,5 @@
 /** Node names, and the messages with which a named node founds or joins a cluster. */
-import {
-  type Address,
-  type ClusterId,
-  type Configuration,
-  type DiskId,
-  type LogIndex,
-  type Member,
-  membersOf,
-  type NodeId,
-} from "./types";
+import type { Address, ClusterId, Configuration, DiskId, LogIndex, Member, NodeId } from "./types";
 
 export const NAME_LENGTH_MAX = 253;
 
@@ -102,19 +93,3 @@ export const peerOf = ({ id, name, peerAddress }: Omit<Member, "diskId">): Liste
   name: name ?? `node-${id}`,
   address: peerAddress,
 });
-
-/**
- * Whether both nodes have a leader although one has removed the other, which one history rules out.
- * This reveals a recovery below `RECOVERED_ID_LEVEL`, whose sides have the same cluster ID.
- */
-export const haveForked = (a: MemberState, b: MemberState): boolean =>
-  a.hasLeader && b.hasLeader && (hasDropped(a, b) || hasDropped(b, a));
-
-/** Whether `older` is a member by its own configuration, but not by the later one of `newer`. */
-function hasDropped(newer: MemberState, older: MemberState): boolean {
-  const listsOlder = ({ committed }: MemberState) =>
-    membersOf(committed).some(
-      ({ diskId, id }) => id === older.nodeId && (diskId ?? older.diskId) === older.diskId,
-    );
-  return newer.committedIndex >= older.committedIndex && listsOlder(older) && !listsOlder(newer);
-}

@@ -36,7 +36,3 @@ export function relateLineages(own: string, other: string): Exclude<Relation, "s
   if (isSuccessor(own, other)) return "ancestor";
   return generationOf(own) > 0 && lineageOf(own) === lineageOf(other) ? "forked" : "foreign";
 }
-
-/** Whether a recovery has separated two clusters of the same origin. */
-export const isSplitByRecovery = (a: string, b: string): boolean =>
-  a !== b && generationOf(a) + generationOf(b) > 0 && lineageOf(a) === lineageOf(b);
