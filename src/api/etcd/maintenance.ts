@@ -17,10 +17,13 @@ import { streamSnapshot } from "./snapshot/snapshot-call";
  */
 export const ETCD_VERSION = { server: "3.5.36", cluster: "3.5.0" } as const;
 
-/** Returns the equivalent of etcd's database size, which includes the history. */
+/**
+ * Returns the equivalent of etcd's database size, which includes the history. It is never 0,
+ * because `etcdctl endpoint status` of 3.6 and etcd's alerts divide by it.
+ */
 export function databaseBytes(node: PublicNodeState): number {
   const { historyBytes, liveBytes } = node.status.storageUsage();
-  return liveBytes + historyBytes;
+  return Math.max(1, liveBytes + historyBytes);
 }
 
 export const maintenanceHandlers = {

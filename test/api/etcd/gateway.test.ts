@@ -112,7 +112,7 @@ test("metrics include Balsa's names and the etcd names that alerts use", async (
     `balsa_commit_index ${node.startIndex}`,
     `etcd_server_proposals_committed_total ${node.startIndex}`,
     "etcd_server_has_leader 1",
-    "etcd_mvcc_db_total_size_in_bytes 0",
+    "etcd_mvcc_db_total_size_in_bytes 1",
   ]) {
     expect(lines).toContain(line);
   }

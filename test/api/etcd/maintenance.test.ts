@@ -50,3 +50,11 @@ test("reports an etcd version that kubeadm accepts", async () => {
   const { version = "" } = await testEtcd().call("/etcdserverpb.Maintenance/Status", {});
   expect(Bun.semver.satisfies(version, ">=3.5.24")).toBeTrue();
 });
+
+test("an empty database has a size that etcdctl can divide by", async () => {
+  const { call, put } = testEtcd();
+  const status = () => call("/etcdserverpb.Maintenance/Status", {});
+  expect(await status()).toMatchObject({ dbSize: 1, dbSizeInUse: 1 });
+  await put("key", "value");
+  expect((await status()).dbSize).toBeGreaterThan(1);
+});
