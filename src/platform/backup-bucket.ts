@@ -82,7 +82,10 @@ export class BackupBucket implements BackupTarget {
       for await (const part of rest) await sendPart(part);
       const xml = `<CompleteMultipartUpload>${listed.join("")}</CompleteMultipartUpload>`;
       const completion = { method: "POST", key, query, body: Buffer.from(xml) } as const;
-      await client.readXml(completion, "CompleteMultipartUploadResult");
+      await client.readXml(completion, "CompleteMultipartUploadResult").catch((error) => {
+        // An earlier attempt may have completed the upload. The caller checks the object.
+        if (!(error instanceof S3Error && error.code === "NoSuchUpload")) throw error;
+      });
       return sentBytes;
     } catch (error) {
       // The first error is the cause. A lifecycle rule removes the parts if this fails too.

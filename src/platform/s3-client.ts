@@ -12,6 +12,8 @@ export interface S3Access {
   /** The default is Amazon S3. */
   readonly endpoint?: string;
   readonly region?: string;
+  /** Puts the bucket in the host name instead of the path. */
+  readonly isVirtualHosted?: boolean;
 }
 
 export interface S3Request {
@@ -39,6 +41,7 @@ const ADVICE: readonly (readonly [code: RegExp, advice: string])[] = [
   [/^(ExpiredToken|InvalidToken)/, "check the session token"],
   [/^(AccessDenied|HTTP 403)$/, "the account must be allowed to list, get, put and delete objects"],
   [/^NoSuchBucket$/, "create the bucket, or correct its name"],
+  [/PathStyle|SecondLevelDomain|VirtualHost/, "set S3_ADDRESSING_STYLE=virtual"],
   [/Redirect|^AuthorizationHeaderMalformed$|^HTTP 3/, "check S3_REGION and S3_ENDPOINT"],
   [/^RequestTimeTooSkewed$/, "correct this machine's clock"],
 ];
@@ -48,6 +51,8 @@ function adviceFor(code: string): string {
   return advice === undefined ? "" : `; ${advice}`;
 }
 
+/** Errors that are transient although their status can be 400 or 409. */
+const TRANSIENT_CODES = /^(RequestTimeout|Throttling|SlowDown|InternalError|OperationAborted)/;
 /** The delays before a request is repeated after a transient error. */
 const RETRY_DELAYS_MS = [50, 200];
 /** The longest wait for the headers of a response, which includes sending the body. */
@@ -58,16 +63,31 @@ export class S3Client {
   readonly #region: string;
   readonly #bucketUrl: string;
 
+  /** Throws `S3Error` if the bucket must be part of the host name, but cannot. */
   constructor(bucket: string, access: S3Access) {
     this.#access = access;
     this.#region = access.region ?? guessRegion(access.endpoint);
     const endpoint = new URL(access.endpoint ?? `https://s3.${this.#region}.amazonaws.com`);
-    this.#bucketUrl = `${endpoint.origin}${endpoint.pathname.replace(/\/+$/, "")}/${bucket}`;
+    const path = endpoint.pathname.replace(/\/+$/, "");
+    // A URL converts its host to lower case, which would name another bucket.
+    if (access.isVirtualHosted && !/^[a-z0-9-]+(\.[a-z0-9-]+)*$/.test(bucket)) {
+      const detail = `${bucket} cannot be part of a host name; set S3_ADDRESSING_STYLE=path`;
+      throw new S3Error("InvalidBucketName", detail);
+    }
+    this.#bucketUrl = access.isVirtualHosted
+      ? `${endpoint.protocol}//${bucket}.${endpoint.host}${path}`
+      : `${endpoint.origin}${path}/${bucket}`;
   }
 
-  /** Returns a successful response. Throws `S3Error`. */
+  /** Returns a successful response, whose body is readable only after a GET. Throws `S3Error`. */
   send(request: S3Request): Promise<Response> {
-    return withRetries(() => this.#sendOnce(request));
+    return withRetries(async () => {
+      const response = await this.#sendOnce(request);
+      if (request.method === "GET") return response;
+      const xml = await readText(response);
+      if (/<Error[\s>]/.test(xml)) throw this.#toError(request, response, xml);
+      return response;
+    });
   }
 
   /** Returns the XML of a response, which must be a `root` element. Throws `S3Error`. */
@@ -127,14 +147,16 @@ export class S3Client {
     return (await signer.sign()).headers;
   }
 
-  #toError({ key, method }: S3Request, { headers, status }: Response, xml: string): S3Error {
+  #toError({ key, method }: S3Request, { headers, ok, status }: Response, xml: string): S3Error {
     const [code = `HTTP ${status}`] = readElements(xml, "Code");
     const fallback = xml === "" ? "the response has no body" : "the response is not an S3 document";
     const [message = fallback] = readElements(xml, "Message");
     const region = headers.get("x-amz-bucket-region") ?? readElements(xml, "Region")[0];
     const moved = region && region !== this.#region ? ` (the bucket is in ${region})` : "";
     const detail = `${method} ${this.#bucketUrl}/${key}: ${message.replace(/\.$/, "")}${moved}`;
-    return new S3Error(code, detail, status >= 500 || status === 429);
+    // A failure after a successful status has no status of its own, so it counts as a 500.
+    const isTransient = ok || status >= 500 || status === 408 || status === 429;
+    return new S3Error(code, detail, isTransient || TRANSIENT_CODES.test(code));
   }
 }
 

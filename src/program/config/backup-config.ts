@@ -1,4 +1,5 @@
 /** Parses the flags for scheduled backups, S3 URLs and the S3 variables. */
+import { isIpAddress } from "../../base/addresses";
 import { expandBarePortUrl } from "../../base/bare-port";
 import { describeBadDuration, parseDurationMs } from "../../base/durations";
 import type { S3Location } from "../../platform/backup-bucket";
@@ -68,6 +69,14 @@ export function readS3Access(environment: Environment): S3Access {
   if (endpoint && !/^https?:$/.test(URL.parse(endpoint)?.protocol ?? "")) {
     throw badFlag("S3_ENDPOINT is not a URL such as https://s3.example.com");
   }
+  const style = read("ADDRESSING_STYLE") || "path";
+  if (style !== "path" && style !== "virtual") {
+    throw badFlag("S3_ADDRESSING_STYLE must be path or virtual");
+  }
+  const host = URL.parse(endpoint)?.hostname.replaceAll(/[[\]]/g, "") ?? "";
+  if (style === "virtual" && isIpAddress(host)) {
+    throw badFlag("S3_ADDRESSING_STYLE=virtual needs a host name in S3_ENDPOINT, not an address");
+  }
   const region = read("REGION") || read("DEFAULT_REGION");
   // A session token is a secret that belongs to one key, so that of an AWS login stays with it.
   const isAwsKey = accessKeyId === environment.AWS_ACCESS_KEY_ID?.trim();
@@ -76,6 +85,7 @@ export function readS3Access(environment: Environment): S3Access {
     accessKeyId,
     secretAccessKey,
     ...(endpoint && { endpoint }),
+    ...(style === "virtual" && { isVirtualHosted: true }),
     ...(region && { region }),
     ...(sessionToken && { sessionToken }),
   };

@@ -87,7 +87,56 @@ test("aborts an upload whose completion fails with a status of 200", async () =>
     return request.method === "POST" ? failure("InternalError", 200) : new Response();
   });
   await expect(open().upload("name", chunksOf(PART_BYTES))).rejects.toThrow("InternalError");
-  expect(methods).toEqual(["POST", "PUT", "POST", "DELETE"]);
+  expect(methods).toEqual(["POST", "PUT", "POST", "POST", "POST", "DELETE"]);
+});
+
+test.each([
+  ["RequestTimeout", 400, 2],
+  ["Other", 408, 2],
+  ["InternalError", 200, 2],
+  ["InvalidRequest", 400, 1],
+])("after %s with status %d, an upload has %d attempts", async (code, status, attempts) => {
+  const sizes: number[] = [];
+  const { open } = serve(async (request) => {
+    if (request.method === "HEAD") return new Response(new Uint8Array(10));
+    sizes.push((await request.bytes()).length);
+    return sizes.length === 1 ? failure(code, status) : new Response();
+  });
+  const upload = open().upload("name", chunksOf(10));
+  await (attempts === 1 ? expect(upload).rejects.toThrow(code) : upload);
+  expect(sizes).toEqual(Array(attempts).fill(10));
+});
+
+test("checks the object if a repeated completion finds no upload", async () => {
+  const upload = (head: Response) => {
+    const posts = [new Response("<InitiateMultipartUploadResult/>"), new Response(" ")];
+    const { open } = serve(async (request) => {
+      await request.bytes();
+      if (request.method === "POST") return posts.shift() ?? failure("NoSuchUpload", 404);
+      return request.method === "HEAD" ? head : new Response();
+    });
+    return open().upload("name", chunksOf(PART_BYTES));
+  };
+  await upload(new Response(new Uint8Array(PART_BYTES)));
+  await expect(upload(failure("NoSuchKey", 404))).rejects.toThrow("404");
+});
+
+test("puts the bucket in the host name in the way that the error advises", async () => {
+  const { open, variables } = serve((_, { hostname, pathname }) =>
+    hostname + pathname === "b.localhost/"
+      ? listing(["p/a"])
+      : failure("PathStyleDomainForbidden", 403),
+  );
+  await expect(open().list("")).rejects.toThrow("set S3_ADDRESSING_STYLE=virtual");
+  const S3_ENDPOINT = variables.S3_ENDPOINT.replace("127.0.0.1", "localhost");
+  const virtual = { ...variables, S3_ENDPOINT, S3_ADDRESSING_STYLE: "virtual" };
+  expect(await open(virtual).list("")).toEqual(["a"]);
+
+  expect(() => open({ S3_ADDRESSING_STYLE: "host" })).toThrow("must be path or virtual");
+  for (const address of ["http://127.0.0.1", "http://[::1]"]) {
+    expect(() => open({ ...virtual, S3_ENDPOINT: address })).toThrow("needs a host name");
+  }
+  await expect(verifyBackup("s3://B/x", virtual, () => {})).rejects.toThrow("part of a host name");
 });
 
 test("lists all pages, and repeats a request after a transient error", async () => {
