@@ -160,7 +160,7 @@ stage("last release: delete everything", async () => {
 });
 
 step("install", 3, async () => {
-  await install(CHART, "admissionPolicy.enabled=true");
+  await install(CHART, "admissionPolicy.enabled=true,ipv6.enabled=true");
   await startTraffic();
 
   const ca = await secret("balsa-tls", "ca.crt");
@@ -244,6 +244,18 @@ step("delete a pod with its volume", 3, async () => {
   await untilPasses(async () =>
     expect((await members()).filter(({ id }) => !before.includes(id))).toHaveLength(1),
   );
+});
+
+step("undo a scale-up that never started", 3, async () => {
+  const before = await uids();
+  await kubectl("cordon worker");
+  await upgrade("replicas=5");
+  await untilPasses(async () =>
+    expect(await kubectl("get statefulset balsa -o jsonpath={.status.updatedReplicas}")).toBe("2"),
+  );
+  await upgrade("replicas=3");
+  await untilPasses(async () => expect(await uids()).toEqual(before));
+  await kubectl("uncordon worker");
 });
 
 step("scale from 3 to 5", 5, () => upgrade("replicas=5"));

@@ -70,6 +70,10 @@ auth:
 etcd:
   enabled: false
 
+# Listens on IPv6 as well as IPv4. Required if the primary addresses of pods or Services are IPv6.
+ipv6:
+  enabled: false
+
 service:
   type: ClusterIP
   annotations: {}

@@ -8,10 +8,12 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { $ } from "bun";
 import { projectRoot } from "../../architecture/source";
+import { RELEASES } from "../../released/releases";
 import { hasPrograms } from "../../support/requirements";
 import { EVENT_MS_MAX } from "../../support/timeouts";
 import { Kubernetes } from "../etcd/kubernetes";
 import { eventually } from "../harness/deadline";
+import { hasVersion } from "../harness/earlier-version";
 import { freePort } from "../harness/ports";
 
 const PROGRAMS = {
@@ -84,6 +86,94 @@ describe.skipIf(!hasPrograms(PROGRAMS, "conda-forge"))("the chart's checks", () 
     await api.kubectl(`patch secret balsa-auth -p {"stringData":{"admin-password":"next"}}`);
   });
 
+  let releases = 0;
+
+  /** Returns the commands for a new release, which is installed from the chart of a commit. */
+  async function prepareRelease(commit: string | null) {
+    const name = `balsa${++releases}`;
+    const chart = "deploy/helm/balsa";
+    const root = commit === null ? projectRoot : mkdtempSync(join(folder, "chart-"));
+    if (commit !== null) await shell(`git archive ${commit} ${chart} | tar -xC ${root}`);
+    const secrets = `secret ${name}-auth ${name}-tls`;
+    const read = () => api.kubectl(`get ${secrets} -o jsonpath={.items[*]['metadata.uid','data']}`);
+    return {
+      name,
+      install: (values = "") =>
+        shell(`helm install ${name} ${root}/${chart} --set image.repository=balsa,${values}`),
+      async replaceSecrets() {
+        const items = ["auth", "tls"].map((suffix) => ({
+          ...{ apiVersion: "v1", kind: "Secret", metadata: { name: `${name}-${suffix}` } },
+          stringData: { key: "mine" },
+        }));
+        await api.kubectl("replace --force -f -", { apiVersion: "v1", kind: "List", items });
+      },
+      /** Upgrades twice, because a Secret can leave the manifest in the second upgrade. */
+      async expectKept(values = "replicas=3") {
+        const before = await read();
+        const upgrade = `helm upgrade ${name} ${chart} --reuse-values --set ${values}`;
+        await shell(`${upgrade} && ${upgrade}`);
+        expect(await read()).toBe(before);
+      },
+    };
+  }
+
+  // 0.3.0 was the first release with a chart.
+  const commits = RELEASES.slice(2).filter((commit) => hasVersion(commit));
+  describe.each([...commits, null].map((commit) => [commit ?? "this chart", commit]))(
+    "of an upgrade from %s",
+    (_, commit) => {
+      test("keep replaced Secrets", async () => {
+        const release = await prepareRelease(commit);
+        await release.install();
+        await release.replaceSecrets();
+        await release.expectKept();
+      });
+
+      test("keep replaced Secrets that the chart no longer provides", async () => {
+        const release = await prepareRelease(commit);
+        await release.install();
+        await release.replaceSecrets();
+        await release.expectKept(`auth.enabled=false,tls.existingSecret=${release.name}-tls`);
+      });
+
+      test("keep Secrets that are older than the release", async () => {
+        const release = await prepareRelease(commit);
+        const { name } = release;
+        await release.replaceSecrets();
+        const named = `auth.existingSecret=${name}-auth,tls.existingSecret=${name}-tls`;
+        await release.install(commit === RELEASES[2] ? named : "");
+        await release.expectKept();
+        await release.replaceSecrets();
+        await release.expectKept();
+      });
+    },
+  );
+
+  test.skipIf(!hasVersion(RELEASES[3]))(
+    "refuse a Secret of unknown origin until it is annotated",
+    async () => {
+      const release = await prepareRelease(RELEASES[3]);
+      const { name } = release;
+      await release.replaceSecrets();
+      await release.install();
+      await release.replaceSecrets();
+      await expect(release.expectKept()).rejects.toThrow("invalid ownership metadata");
+      await api.kubectl(`annotate secret ${name}-auth ${name}-tls helm.sh/resource-policy=keep`);
+      await release.expectKept();
+    },
+  );
+
+  test("refuse to invent a missing Secret, and keep Secrets in a forced rename", async () => {
+    const release = await prepareRelease(null);
+    await release.install();
+    await release.expectKept();
+    await api.kubectl(`delete secret ${release.name}-auth`);
+    const upgrade = `helm upgrade ${release.name} deploy/helm/balsa --reuse-values`;
+    await expect(shell(upgrade)).rejects.toThrow("-auth is missing");
+    await release.replaceSecrets();
+    await release.expectKept("fullnameOverride=renamed,skipChecksInRevision=4");
+  });
+
   describe("of the StatefulSet", () => {
     beforeEach(() => api.kubectl("delete statefulset balsa"));
 
@@ -126,6 +216,48 @@ describe.skipIf(!hasPrograms(PROGRAMS, "conda-forge"))("the chart's checks", () 
         await setStatus(ready, 3);
         await rehearse("image.tag=2");
       }
+    });
+
+    test.each([
+      [3, 5],
+      [3, 7],
+      [1, 3],
+    ])("permit a return to %d pods if a scale-up to %d has not started", async (from, to) => {
+      await apply(`replicas=${to}`);
+      await setStatus(from, from, "2");
+      await rehearse(`replicas=${from}`);
+      await setStatus(from, to);
+      await expect(rehearse(`replicas=${from}`)).rejects.toThrow("can lose the quorum");
+      for (const ready of [from - 1, from + 1]) {
+        await setStatus(ready, from, "2");
+        await expect(rehearse(`replicas=${from}`)).rejects.toThrow("can lose the quorum");
+      }
+    });
+
+    test("let Helm undo a scale-up only until a new pod is ready", async () => {
+      const startPod = async (name: string, peers: string) => {
+        const spec = {
+          containers: [{ name: "balsa", image: "balsa", args: [`--peers=${peers}`] }],
+        };
+        await api.kubectl("create -f -", {
+          apiVersion: "v1",
+          kind: "Pod",
+          metadata: { name },
+          spec,
+        });
+        const patch = JSON.stringify({
+          status: { conditions: [{ type: "Ready", status: "True" }] },
+        });
+        await api.kubectl(`patch pod ${name} --subresource=status -p ${patch}`);
+      };
+      const undo = () => shell(`helm upgrade ${CHART},replicas=1 --dry-run=server`);
+      await api.kubectl("create serviceaccount default");
+      await apply("replicas=3");
+      await startPod("balsa-0", "a");
+      await undo();
+      await startPod("balsa-1", "a,b,c");
+      await expect(undo()).rejects.toThrow("scaling down to 1");
+      await api.kubectl("delete pods --all --wait=false");
     });
 
     test("permit one change after the command in the error", async () => {

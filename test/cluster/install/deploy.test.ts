@@ -79,6 +79,41 @@ describe.skipIf(!hasPrograms({ helm: "kubernetes-helm" }, "conda-forge"))("the c
     expect(spec.endpoints[0].relabelings).toContainEqual(relabeling);
   });
 
+  test("listens on IPv6 with every port", () => {
+    const { container, find } = render(["ipv6.enabled=true,etcd.enabled=true"]);
+    const flags = readFlags(container.args.slice(1), FLAGS);
+    const addresses = ["api", "peer", "etcd"].map((name) => flags.get(name));
+    expect(addresses).toEqual(["[::]:8080", "[::]:9080", "[::]:2379"]);
+    expect(new X509Certificate(atob(find("Secret").data["tls.crt"])).checkIP("::1")).toBe("::1");
+  });
+
+  test("has the names and labels of a chart from `helm create`", () => {
+    run("helm", "create", join(folder, "balsa"));
+    for (const version of ["1.2.3+build.4", `1.2.3-${"a".repeat(60)}`]) {
+      const [actual, expected] = ["deploy/helm/balsa", join(folder, "balsa")].map((chart) => {
+        run("helm", "package", chart, "--version", version, "--app-version=1.2", "-d", folder);
+        const archive = join(folder, `balsa-${version}.tgz`);
+        const long = `fullnameOverride=db,nameOverride=${"n".repeat(70)}`;
+        return ["nameOverride=", "nameOverride=k", long].map((values) => {
+          const text = run("helm", "template", "kv", archive, `--set=image.repository=b,${values}`);
+          const { metadata, spec } = Bun.YAML.parse(text).find(({ kind }) => kind === "Service");
+          return [metadata.name, metadata.labels, spec.selector];
+        });
+      });
+      expect(actual).toEqual(expected);
+    }
+  });
+
+  test("shortens long names, and keeps them distinct", () => {
+    const longest = "n".repeat(52);
+    const names = ["", "a", "b"].map(
+      (end) => render([`fullnameOverride=${longest}${end}`]).find("StatefulSet").metadata.name,
+    );
+    expect(names[0]).toBe(longest);
+    expect([...new Set(names)].map(({ length }) => length)).toEqual([52, 52, 52]);
+    expect(() => run("helm", "template", "a.b", "deploy/helm/balsa")).toThrow("contain a dot");
+  });
+
   const renderFile = (values: object) => {
     const file = join(folder, "values.json");
     writeFileSync(file, JSON.stringify(values));
@@ -144,6 +179,7 @@ describe.skipIf(!hasPrograms({ helm: "kubernetes-helm" }, "conda-forge"))("the c
     const unset = [
       ...added,
       "admissionPolicy",
+      "ipv6",
       "skipChecksInRevision",
       "extraVolumes",
       "extraVolumeMounts",

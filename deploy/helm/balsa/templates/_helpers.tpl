@@ -1,16 +1,58 @@
 {{/* `helm upgrade --reuse-values` omits the defaults of new values, so those can be missing. */}}
 
 {{- define "balsa.appName" -}}
-{{ .Values.nameOverride | default "balsa" }}
+{{ .Values.nameOverride | default "balsa" | trunc 63 | trimAll "-" }}
 {{- end }}
 
-{{/* Short enough for the suffixes that a StatefulSet adds to labels. */}}
+{{/* Short enough for the suffixes that a StatefulSet adds to labels. The hash keeps two long names from sharing volumes. */}}
 {{- define "balsa.name" -}}
 {{- $app := include "balsa.appName" . -}}
 {{- $name := ternary .Release.Name (printf "%s-%s" .Release.Name $app) (contains $app .Release.Name) -}}
 {{- $name = .Values.fullnameOverride | default $name -}}
-{{- if gt (len $name) 52 }}{{ fail "the release name is too long: use at most 46 characters, or set a shorter fullnameOverride" }}{{ end -}}
+{{- if contains "." $name }}{{ fail "the name of a Service cannot contain a dot: use another release name, or set fullnameOverride" }}{{ end -}}
+{{- if gt (len $name) 52 }}{{ $name = printf "%s-%s" (trunc 43 $name | trimAll "-") (sha256sum $name | trunc 8) }}{{ end -}}
 {{- $name -}}
+{{- end }}
+
+{{/* Matches the label helm.sh/chart of every version of this chart. */}}
+{{- define "balsa.chartPattern" -}}
+^{{ .Chart.Name }}-v?[0-9]
+{{- end }}
+
+{{/* The name of the release's StatefulSet. It differs from balsa.name only in an upgrade that renames it. */}}
+{{- define "balsa.installedName" -}}
+{{- $name := include "balsa.name" . -}}
+{{- if and .Release.IsUpgrade (not (lookup "apps/v1" "StatefulSet" .Release.Namespace $name)) -}}
+{{- range (lookup "apps/v1" "StatefulSet" .Release.Namespace "").items -}}
+{{- $labels := .metadata.labels | default dict -}}
+{{- if and (eq (get $labels "app.kubernetes.io/instance") $.Release.Name) (regexMatch (include "balsa.chartPattern" $) (get $labels "helm.sh/chart")) -}}
+{{- $name = .metadata.name -}}
+{{- end -}}
+{{- end -}}
+{{- end -}}
+{{- $name -}}
+{{- end }}
+
+{{/* The number of peers in a pod or a pod template. Empty if it does not exist. */}}
+{{- define "balsa.peerCount" -}}
+{{- range dig "spec" "containers" list . -}}
+{{- if eq .name "balsa" -}}
+{{- $count := 0 -}}
+{{- range .args }}{{ if hasPrefix "--peers=" . }}{{ $count = len (splitList "," .) }}{{ end }}{{ end -}}
+{{- $count -}}
+{{- end -}}
+{{- end -}}
+{{- end }}
+
+{{- define "balsa.isReady" -}}
+{{- range dig "status" "conditions" list . -}}
+{{- if and (eq .type "Ready") (eq .status "True") (not $.metadata.deletionTimestamp) }}true{{ end -}}
+{{- end -}}
+{{- end }}
+
+{{/* A version as the value of a label. Tools such as Flux append build metadata after a plus sign. */}}
+{{- define "balsa.versionLabel" -}}
+{{ replace "+" "_" . | trunc 63 | trimAll "-_." | quote }}
 {{- end }}
 
 {{- define "balsa.selector" -}}
@@ -21,7 +63,8 @@ app.kubernetes.io/instance: {{ .Release.Name | quote }}
 {{- define "balsa.labels" -}}
 {{ include "balsa.selector" . }}
 app.kubernetes.io/managed-by: {{ .Release.Service }}
-helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version }}
+app.kubernetes.io/version: {{ include "balsa.versionLabel" .Chart.AppVersion }}
+helm.sh/chart: {{ include "balsa.versionLabel" (printf "%s-%s" .Chart.Name .Chart.Version) }}
 {{- end }}
 
 {{/* The host name of the clients' Service. */}}

@@ -42,29 +42,36 @@ spec:
       expression: object.spec.?replicas.orValue(0)
     - name: ready
       expression: oldObject.status.?readyReplicas.orValue(0)
+    # The number of pods that an unfinished rollout has not replaced.
+    - name: untouched
+      expression: >-
+        oldObject.status.?currentRevision.orValue("") != oldObject.status.?updateRevision.orValue("") ?
+        oldObject.status.?currentReplicas.orValue(0) : 0
     # A rollout that has failed on its first pod restarts that pod first again.
     - name: isRepair
+      expression: variables.untouched == variables.running - 1 && variables.ready == variables.untouched
+    # A scale-up whose pods never became ready has replaced none of the earlier pods.
+    - name: isUndo
       expression: >-
-        oldObject.status.?currentRevision.orValue("") != oldObject.status.?updateRevision.orValue("") &&
-        oldObject.status.?currentReplicas.orValue(0) == variables.running - 1 &&
-        variables.ready == variables.running - 1
+        variables.newSize < variables.oldSize && variables.newSize < variables.running &&
+        variables.untouched == variables.newSize && variables.ready == variables.newSize
   validations:
     - expression: >-
-        !variables.isChecked || variables.newSize >= variables.oldSize ||
+        !variables.isChecked || variables.newSize >= variables.oldSize || variables.isUndo ||
         (variables.newSize >= 3 && variables.oldSize - variables.newSize <= 2 && variables.running > 0)
       messageExpression: >-
         "scaling from " + string(variables.oldSize) + " to " + string(variables.newSize) +
         " can lose the quorum. Scale a running cluster down by at most two pods, and not below three." + {{ $override }}
     - expression: >-
         !variables.isChecked || object.spec.template == oldObject.spec.template || variables.wanted == 0 ||
-        variables.ready == 0 || variables.ready >= variables.running || variables.isRepair
+        variables.ready == 0 || variables.ready >= variables.running || variables.isRepair || variables.isUndo
       messageExpression: >-
         "only " + string(variables.ready) + " of " + string(variables.running) +
         " pods are ready, so restarting them can lose the quorum." + {{ $override }}
     - expression: >-
         request.kind.kind == "Secret" || variables.wanted == 0 || variables.wanted >= variables.running ||
         (request.kind.kind == "StatefulSet" && (!variables.isChecked || variables.wanted == variables.newSize))
-      message: scaling down without changing the list of peers can lose the quorum. Set the chart's value `replicas`
+      message: scaling down without changing the list of peers can lose the quorum. Set the chart's value `replicas`. To undo `kubectl scale`, set spec.replicas back with `kubectl edit`
     - expression: >-
         request.kind.kind != "Secret" || object.?data == oldObject.?data ||
         !object.metadata.?labels[?"helm.sh/chart"].hasValue()

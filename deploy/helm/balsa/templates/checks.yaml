@@ -11,22 +11,33 @@ in `helm template`; see admission-policy.yaml. The override names one revision, 
 {{- $running := int (dig "spec" "replicas" 0 $current) }}
 
 {{- /* A StatefulSet with another name would start on empty volumes. */}}
-{{- if and .Release.IsUpgrade (not $current) }}
-{{- range (lookup "apps/v1" "StatefulSet" $namespace "").items }}
-{{- $labels := .metadata.labels | default dict }}
-{{- if and (eq (get $labels "app.kubernetes.io/instance") $.Release.Name) (regexMatch (printf "^%s-[0-9]" $.Chart.Name) (get $labels "helm.sh/chart")) }}
-{{- fail (printf "renaming %s to %s would replace the cluster with an empty one. Keep nameOverride and fullnameOverride as they were. %s" .metadata.name $name $override) }}
+{{- $installedName := include "balsa.installedName" . }}
+{{- if ne $installedName $name }}
+{{- fail (printf "renaming %s to %s would replace the cluster with an empty one. Keep nameOverride and fullnameOverride as they were. %s" $installedName $name $override) }}
 {{- end }}
+
+{{- $needed := include "balsa.neededSecrets" . | splitList " " }}
+{{- range include "balsa.mountedSecrets" $current | splitList " " | compact }}
+{{- if and (has . $needed) (not (lookup "v1" "Secret" $namespace .)) }}
+{{- fail (printf "the Secret %s is missing, and a random one would not match the cluster. Create it again with its earlier contents. %s" . $override) }}
 {{- end }}
 {{- end }}
 
 {{- /* The list of peers gives the size of a stopped cluster too. An uninstalled one has only its volumes. */}}
-{{- $size := 0 }}
-{{- range dig "spec" "template" "spec" "containers" list $current }}
-{{- if eq .name "balsa" }}
-{{- range .args }}{{ if hasPrefix "--peers=" . }}{{ $size = len (splitList "," .) }}{{ end }}{{ end }}
+{{- $size := dig "spec" "template" dict $current | include "balsa.peerCount" | int }}
+
+{{- /* A scale-up has not started if the earlier pods still have the earlier list, and only they are ready. */}}
+{{- $isUndo := gt $running $replicas }}
+{{- range until $running }}
+{{- $pod := lookup "v1" "Pod" $namespace (printf "%s-%d" $name .) }}
+{{- if lt . $replicas }}
+{{- $isUndo = and $isUndo (include "balsa.isReady" $pod) (eq (include "balsa.peerCount" $pod | int) $replicas) }}
+{{- else if include "balsa.isReady" $pod }}
+{{- $isUndo = false }}
 {{- end }}
 {{- end }}
+{{- if $isUndo }}{{ $size = $replicas }}{{ end }}
+
 {{- $hasMoreVolumes := and (not $current) (lookup "v1" "PersistentVolumeClaim" $namespace (printf "data-%s-%d" $name $replicas)) }}
 {{- if and (lt $replicas 3) (or (gt $size $replicas) $hasMoreVolumes) }}
 {{- fail (printf "scaling down to %d can lose the quorum, because members are not removed automatically below three. Remove them with `balsa members remove` first. %s" $replicas $override) }}
@@ -47,11 +58,7 @@ restarted. An upgrade is therefore safe if no ready pod has a higher number than
 {{- range until $running }}
 {{- $podName := printf "%s-%d" $name . }}
 {{- $pod := lookup "v1" "Pod" $namespace $podName }}
-{{- $isReady := false }}
-{{- range dig "status" "conditions" list $pod }}
-{{- if and (eq .type "Ready") (eq .status "True") (not $pod.metadata.deletionTimestamp) }}{{ $isReady = true }}{{ end }}
-{{- end }}
-{{- if not $isReady }}
+{{- if not (include "balsa.isReady" $pod) }}
 {{- $unready = $podName }}
 {{- else if $unready }}
 {{- fail (printf "%s is not ready, so restarting %s can lose the quorum. See `kubectl logs %s`, and upgrade when it is ready. %s" $unready $podName $unready $override) }}

@@ -1,16 +1,4 @@
 {{- if .Values.monitoring.enabled }}
-{{- if .Values.auth.enabled }}
----
-# A ServiceMonitor can read a user name only from a Secret.
-apiVersion: v1
-kind: Secret
-metadata:
-  name: {{ include "balsa.name" . }}-metrics-user
-  namespace: {{ quote $.Release.Namespace }}
-  labels: {{- include "balsa.labels" . | nindent 4 }}
-stringData:
-  username: metrics
-{{- end }}
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: ServiceMonitor

@@ -3,12 +3,16 @@
 {{- fail "backup.to must be s3://bucket/prefix, or /backups together with backup.existingClaim" }}
 {{- end }}
 {{- $scheme := include "balsa.scheme" . }}
+{{- $wildcard := "0.0.0.0" }}
+{{- if (.Values.ipv6).enabled }}{{ $wildcard = "[::]" }}{{ end }}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   name: {{ include "balsa.name" . | quote }}
   namespace: {{ quote $.Release.Namespace }}
   labels: {{- include "balsa.labels" . | nindent 4 }}
+  annotations:
+    balsa/secrets: {{ include "balsa.renderedSecrets" . | default "none" | quote }}
 spec:
   replicas: {{ if .Values.stopped }}0{{ else }}{{ int .Values.replicas }}{{ end }}
   serviceName: {{ include "balsa.name" . }}-peers
@@ -46,13 +50,13 @@ spec:
             - serve
             - --name=$(POD_NAME)
             - --peers={{ include "balsa.peers" . }}
-            - --peer=0.0.0.0:9080
-            - --api=0.0.0.0:8080
+            - --peer={{ $wildcard }}:9080
+            - --api={{ $wildcard }}:8080
             - --advertise-api=$(POD_NAME).{{ include "balsa.podDomain" . }}:8080
             - --allowed-hosts={{ include "balsa.serviceHosts" . }}
             - --data=/data/balsa
             {{- if .Values.etcd.enabled }}
-            - --etcd=0.0.0.0:2379
+            - --etcd={{ $wildcard }}:2379
             {{- end }}
             {{- if .Values.tls.enabled }}
             - --tls-cert=/etc/balsa/tls/tls.crt
