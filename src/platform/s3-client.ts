@@ -154,6 +154,11 @@ export class S3Client {
     const region = headers.get("x-amz-bucket-region") ?? readElements(xml, "Region")[0];
     const moved = region && region !== this.#region ? ` (the bucket is in ${region})` : "";
     const detail = `${method} ${this.#bucketUrl}/${key}: ${message.replace(/\.$/, "")}${moved}`;
+    if (code === "NoSuchKey" && key === "") {
+      // The service has read the bucket's name as a key.
+      const advice = "leave the bucket out of S3_ENDPOINT, and check S3_ADDRESSING_STYLE";
+      return new S3Error(code, `${detail}; ${advice}`);
+    }
     // A failure after a successful status has no status of its own, so it counts as a 500.
     const isTransient = ok || status >= 500 || status === 408 || status === 429;
     return new S3Error(code, detail, isTransient || TRANSIENT_CODES.test(code));

@@ -23,6 +23,20 @@ const PROGRAMS = {
 };
 const CHART = "balsa deploy/helm/balsa --set image.repository=balsa,tls.enabled=false";
 const POLICY = "--set admissionPolicy.enabled=true";
+const ANY_OBJECT = { type: "object", "x-kubernetes-preserve-unknown-fields": true };
+const SERVICE_MONITORS = {
+  apiVersion: "apiextensions.k8s.io/v1",
+  kind: "CustomResourceDefinition",
+  metadata: { name: "servicemonitors.monitoring.coreos.com" },
+  spec: {
+    group: "monitoring.coreos.com",
+    scope: "Namespaced",
+    names: { kind: "ServiceMonitor", plural: "servicemonitors" },
+    versions: [
+      { name: "v1", served: true, storage: true, schema: { openAPIV3Schema: ANY_OBJECT } },
+    ],
+  },
+};
 
 describe.skipIf(!hasPrograms(PROGRAMS, "conda-forge"))("the chart's checks", () => {
   let folder: string;
@@ -59,6 +73,7 @@ describe.skipIf(!hasPrograms(PROGRAMS, "conda-forge"))("the chart's checks", () 
     });
     api = new Kubernetes([`http://${etcd}`]);
     await api.start();
+    await api.kubectl("create -f -", SERVICE_MONITORS);
     await shell(`helm install ${CHART} ${POLICY}`);
     await eventually("the policy to take effect", EVENT_MS_MAX, () =>
       rehearse("replicas=1").then(
@@ -122,6 +137,14 @@ describe.skipIf(!hasPrograms(PROGRAMS, "conda-forge"))("the chart's checks", () 
   describe.each([...commits, null].map((commit) => [commit ?? "this chart", commit]))(
     "of an upgrade from %s",
     (_, commit) => {
+      test("keep the chart's own Secrets, even when monitoring is turned off", async () => {
+        const release = await prepareRelease(commit);
+        await release.install("monitoring.enabled=true");
+        await release.expectKept("monitoring.enabled=false,admissionPolicy.enabled=true");
+        const read = `get secret ${release.name}-metrics-user -o jsonpath={.data.username}`;
+        expect(atob(await api.kubectl(read))).toBe("metrics");
+      });
+
       test("keep replaced Secrets", async () => {
         const release = await prepareRelease(commit);
         await release.install();

@@ -149,6 +149,7 @@ test("lists all pages, and repeats a request after a transient error", async () 
 
 test.each([
   [() => failure("NoSuchBucket", 404), /NoSuchBucket: GET http.*\/b\/: No; create the bucket/],
+  [() => failure("NoSuchKey", 404), /leave the bucket out of S3_ENDPOINT/],
   [() => failure("SignatureDoesNotMatch", 403), /check the access key ID and the secret/],
   [() => new Response("<html>"), /HTTP 200: .* not an S3 document/],
   [() => new Response(null, { status: 403 }), /HTTP 403: .* no body; the account must be allowed/],
