@@ -44,8 +44,9 @@ const WORDING: {
     `node ${successor.id} at ${successor.peerAddress} has replaced this node: stop this one, ` +
     "or stop the other and restart this one with an empty data directory",
   cluster_running: () =>
-    "`balsa restore` founds a new cluster, but the peers still run one: stop them and empty " +
-    "their data directories, or join them with `balsa serve`",
+    "`balsa restore` founds a new cluster, but the peers still run one: if they have " +
+    "already restored the backup, join them with `balsa serve`; otherwise stop them and empty " +
+    "their data directories",
   split_by_recovery: (applicant) =>
     "--peers lists members of two clusters that `balsa recover` has split: stop the nodes of " +
     `one side, and this node joins the other${listPeers(applicant)}`,

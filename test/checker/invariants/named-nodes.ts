@@ -35,8 +35,8 @@ export const oneCluster: Invariant = {
 };
 
 /**
- * A disk ID pledges itself to one set of founders, and a node founds a cluster only when all
- * other founders have pledged themselves to it. Two clusters therefore never share a founder.
+ * A disk ID pledges itself to one set of founders and one backup, and a node founds a cluster only
+ * when all other founders have made that pledge. Two clusters therefore never share a founder.
  */
 export const foundersAgree: Invariant = {
   name: FOUNDERS_AGREE,
@@ -55,9 +55,11 @@ export const foundersAgree: Invariant = {
       },
       onBooted({ name, naming, running }) {
         if (naming === null || running === null || founded.has(running.identity.clusterId)) return;
-        const { clusterId, diskId: own, founders } = running.identity;
+        const { clusterId, diskId: own, founders, restoredFrom } = running.identity;
+        // A node that joins a restored cluster stores its final ID, which no founder has stored.
+        if (!founders.voters.some(({ diskId }) => diskId === own)) return;
         founded.add(clusterId);
-        const expected = pledgeFor(founders);
+        const expected = pledgeFor(founders, restoredFrom);
         for (const { diskId, name: founder } of founders.voters) {
           const pledge = pledges.get(diskId) ?? (diskId === own ? expected : null);
           if (pledge === expected) continue;

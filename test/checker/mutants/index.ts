@@ -30,6 +30,7 @@ import { entriesByWallClock } from "./entries-by-wall-clock";
 import { oversizedEntryAppended } from "./entry-size";
 import { equalTimeouts } from "./equal-timeouts";
 import { foreignCluster } from "./foreign-cluster";
+import { foundingMutants } from "./founding";
 import { freedAsSnapshotsAllow } from "./freed-as-snapshots-allow";
 import { freedTwice } from "./freed-twice";
 import { fullDiskLeads } from "./full-disk-leads";
@@ -178,6 +179,7 @@ export const mutants: readonly Mutant[] = [
   ...stallMutants,
   ...slowHardwareMutants,
   ...nameMutants,
+  ...foundingMutants,
   ...recoveryMutants,
   ...watchMutants,
   ...unfinishedEntryMutants,

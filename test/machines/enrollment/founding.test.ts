@@ -1,0 +1,145 @@
+/** Compares `decideFounding` with the manual's decision table, and tests the steps of pledging. */
+import { expect, test } from "bun:test";
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { decodeInquiryReply, encodeInquiryReply } from "../../../src/codec/inquiries";
+import { decideFounding, needsBackup } from "../../../src/machines/enrollment/founding";
+import { replyToInquiry } from "../../../src/machines/enrollment/replies";
+import { describeWait, WAIT_REASONS } from "../../../src/machines/enrollment/wait-reasons";
+import { nextGeneration } from "../../../src/model/lineage";
+
+const [OWN, OTHER] = ["1".repeat(32), "2".repeat(32)];
+const FILE = { kind: "opened", path: "monday", checksum: 1 };
+const LATEST = { kind: "found", cluster: "lost", wasRestored: false, restores: "other" };
+
+const [EMPTY, DOWN] = [{ kind: "empty" }, { kind: "failed" }];
+const having = (...voters: object[]) => ({ voters, learners: [], removed: [] });
+const member = (fields = {}) => ({
+  ...{ kind: "member", clusterId: OWN, hasLeader: true, founders: having(), committed: having() },
+  ...fields,
+});
+const withNamesake = (fields = {}) =>
+  member({ committed: having({ id: 1, name: "a", peerAddress: "a", diskId: "old", ...fields }) });
+
+/** The meaning of each phrase in the first three columns. */
+const NODES = {
+  empty: {},
+  restoring: { restoreFile: "backups", backup: FILE },
+  "`balsa restore`": { restoreFile: "backups", backup: FILE, mustFound: true },
+  pinned: { pinnedCluster: OWN },
+  removed: { formerCluster: OWN },
+  damaged: { formerCluster: OWN, damage: { clusterId: OWN, diskId: "damaged" } },
+};
+const PEERS = {
+  "all empty": [EMPTY, EMPTY, EMPTY],
+  "one unreachable": [EMPTY, EMPTY, DOWN],
+  "one with other flags": [EMPTY, EMPTY, { ...EMPTY, plan: "other" }],
+  "one removed": [EMPTY, EMPTY, { kind: "removed", clusterId: OWN }],
+  "a cluster without its name": [EMPTY, member(), DOWN],
+  "a cluster with its name": [EMPTY, withNamesake(), DOWN],
+  "a cluster with its name at another address": [EMPTY, withNamesake({ peerAddress: "z" }), DOWN],
+  "a cluster that has admitted it": [EMPTY, withNamesake({ diskId: "a" }), DOWN],
+  "a cluster without a leader": [EMPTY, member({ hasLeader: false }), EMPTY],
+  "another cluster": [EMPTY, member({ clusterId: OTHER }), DOWN],
+  "two clusters": [EMPTY, member(), member({ clusterId: OTHER })],
+  "both sides of a recovery": [EMPTY, member(), member({ clusterId: nextGeneration(OWN, OTHER) })],
+  "another process at its address": [{ ...EMPTY, diskId: "other" }, member(), DOWN],
+};
+const BACKUPS = {
+  none: {},
+  "given up": { listing: LATEST, abandonedClusters: ["lost"] },
+  "newer backup": { listing: LATEST },
+  "already restored": { listing: { ...LATEST, wasRestored: true, restores: "latest_at_location" } },
+  "cannot be listed": { listing: { kind: "unlistable" } },
+  "same file": { listing: { ...LATEST, restores: "latest_at_location" } },
+  "different files": { ofC: { backup: { ...FILE, path: "tuesday", checksum: 2 } } },
+  "one unreadable": { ofC: { backup: { kind: "unreadable", reason: "it is missing" } } },
+  "one not yet open": { ofC: { backup: undefined } },
+};
+
+/** What node "a" knows. Its empty peers have pledged, and `ofC` changes the reply of "c". */
+function applicantOf(node, replies, { ofC, ...backups } = {}) {
+  const { backup } = node;
+  const pledge = backup ? "a,b,c/1" : "a,b,c";
+  const survey = ["a", "b", "c"].map((name, at) => {
+    const reply = { name, diskId: name, plan: "p", pledge, backup, ...replies[at] };
+    return { name, address: name, reply: name === "c" ? { ...reply, ...ofC } : reply };
+  });
+  return {
+    ...{ naming: { name: "a", address: "a" }, plan: "p", diskId: "a", pledge: null, survey },
+    ...{ pinnedCluster: null, formerCluster: null, restoreFile: null, abandonedClusters: [] },
+    ...{ mustFound: false, listing: null, backup: null, ...node, ...backups },
+  };
+}
+const decide = (applicant) => decideFounding(applicant, applicant);
+
+const manual = readFileSync(join(import.meta.dir, "../../../docs/membership.md"), "utf8");
+const [table] = manual.slice(manual.indexOf("| this node | its peers |")).split("\n\n");
+const rows = table
+  .split("\n")
+  .slice(2)
+  .map((line) => line.slice(2).split(" | ").slice(0, 4));
+
+function meaningsOf(cell: string, meanings: object): object[] {
+  const phrases = cell === "any" ? Object.keys(meanings) : cell.split(", ");
+  expect(meanings).toContainKeys(phrases);
+  return phrases.map((phrase) => meanings[phrase]);
+}
+
+test.each(rows)("the manual: %s | %s | %s | %s", (nodes, peers, backups, expected) => {
+  for (const node of meaningsOf(nodes, NODES)) {
+    for (const replies of meaningsOf(peers, PEERS)) {
+      for (const found of meaningsOf(backups, BACKUPS)) {
+        const { kind, reason } = decide(applicantOf(node, replies, found));
+        expect(reason ? `wait: \`${reason.kind}\`` : `\`${kind}\``).toBe(expected);
+      }
+    }
+  }
+});
+
+test("the manual lists every reason to wait", () => {
+  const listed = rows.flatMap((row) => row[3].match(/^wait: `(.*)`/)?.[1] ?? []);
+  expect(listed.toSorted()).toEqual(WAIT_REASONS.toSorted());
+});
+
+const restoring = (changes = {}) => applicantOf(NODES.restoring, PEERS["all empty"], changes);
+
+test.each([
+  ["a peer has not pledged", { ofC: { pledge: null } }, { kind: "pledge", pledge: "a,b,c/1" }],
+  ["a peer has pledged another file", { ofC: { pledge: "a,b,c/2" } }, { kind: "await_pledges" }],
+  ["a peer has restarted", { pledge: "a,b,old/1" }, { kind: "renew" }],
+  ["a file has changed", { pledge: "a,b,c/1", ...BACKUPS["different files"] }, { kind: "renew" }],
+  ["all have pledged", {}, { kind: "found", admission: { nodeId: 1, checksum: 1 } }],
+])("a founder takes the next step if %s", (_, changes, expected) => {
+  expect(decide(restoring(changes))).toMatchObject(expected);
+});
+
+test("a late founder restores its pledged backup, and a learner restores nothing", () => {
+  const admitting = withNamesake({ diskId: "a" });
+  const checksumIn = (cluster: object) =>
+    decide(applicantOf(NODES.restoring, [EMPTY, cluster, DOWN])).admission.checksum;
+  expect(checksumIn({ ...admitting, founders: admitting.committed })).toBe(1);
+  expect(checksumIn(admitting)).toBeNull();
+});
+
+test("the backup is opened only for founding, and never again after a pledge", () => {
+  expect(needsBackup(restoring())).toBe(true);
+  expect(needsBackup(restoring({ pledge: "a,b,c/1" }))).toBe(false);
+  expect(needsBackup(restoring(BACKUPS["newer backup"]))).toBe(false);
+  expect(needsBackup(restoring({ ofC: member() }))).toBe(false);
+});
+
+test("founders with different backups name every file", () => {
+  const applicant = restoring(BACKUPS["different files"]);
+  expect(describeWait(decide(applicant).reason, applicant)).toEndWith(
+    "(a has monday with checksum 1; b has monday with checksum 1; c has tuesday with checksum 2)",
+  );
+});
+
+test.each([null, { ...FILE, checksum: 2 ** 32 - 1 }, { kind: "unreadable", reason: "gone" }])(
+  "a reply carries the backup %j",
+  (backup) => {
+    const bytes = encodeInquiryReply(replyToInquiry(restoring({ backup })));
+    expect(decodeInquiryReply(bytes).backup ?? null).toEqual(backup);
+  },
+);
