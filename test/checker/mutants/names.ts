@@ -58,11 +58,12 @@ const silenceFounds: Mutant = {
   caughtBy: [ONE_CLUSTER],
   patches: (countCall) => [
     replace(actions, "noteSurvey", () =>
-      assign(({ event }) => {
+      assign(({ context, event }) => {
         countCall();
-        const survey: Survey = event.survey;
-        const { backup, listing } = event;
-        return { backup, listing, survey: survey.filter(({ reply }) => reply.kind !== "failed") };
+        const survey = (event.survey as Survey).filter(
+          ({ name, reply }) => name === context.naming.name || reply.kind !== "failed",
+        );
+        return { backup: event.backup, listing: event.listing, survey };
       }),
     ),
   ],
