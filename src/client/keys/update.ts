@@ -12,7 +12,12 @@ import type { NewValue, StoredValue } from "../model/values";
 import { describe, flatten } from "./schema-merge/contents";
 import { Merge } from "./schema-merge/merge";
 import { Origins } from "./schema-merge/origins";
-import { findComputedField, findDoubleConversion, findLostData } from "./schema-merge/refusals";
+import {
+  findComputedField,
+  findDoubleConversion,
+  findDoubtfulHeir,
+  findLostData,
+} from "./schema-merge/refusals";
 import { Sources } from "./schema-merge/sources";
 
 const refusal = (key: string, issue: SchemaIssue): ClientError =>
@@ -49,8 +54,8 @@ export async function applyUpdate<Value>(
     returned = describe(await run(origins.argument));
     const merge = new Merge(sources, origins, before, returned);
     const next = storable(merge.run());
-    const loss = findLostData(merge);
-    if (loss) throw refusal(key, loss);
+    const doubt = findLostData(merge) ?? findDoubtfulHeir(merge);
+    if (doubt) throw refusal(key, doubt);
     const output = await read(parseValue(next));
     const issue = findComputedField(merge, output) ?? findDoubleConversion(merge, output);
     if (issue) throw refusal(key, issue);

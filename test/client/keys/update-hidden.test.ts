@@ -37,6 +37,18 @@ test.each([
     ({ b }) => ({ a: [], b: b.map(finish) }),
     { a: [], b: [finish(hide(bob))] },
   ],
+  [
+    "a copy in the place of its moved original",
+    { a: ann },
+    ({ a }) => ({ a: finish(a), b: a }),
+    { a: finish(ann), b: ann },
+  ],
+  [
+    "a value that keeps its last version",
+    ann,
+    (old) => ({ ...old, last: old }),
+    { ...ann, last: ann },
+  ],
   ["swapped fields", { a: ann, b: bob }, ({ a, b }) => ({ a: b, b: a }), { a: bob, b: ann }],
   ["regrouped rows", [[ann], [bob, one]], ([[a], [b]]) => [[a, b]], [[ann, bob]]],
   [
@@ -82,8 +94,22 @@ test.each([
   ["two copies", [ann], ([old]) => [finish(old), finish(old)], "0"],
   ["merged items", [ann, bob], ([a, b]) => [finish({ ...a, ...b })], "0"],
   ["a copy in another array", { a: [one] }, ({ a }) => ({ b: a.map(finish) }), "b.0"],
+  ["an item that equals a moved one", { a: [ann] }, ({ a }) => ({ a: [hide(ann)], b: a }), "a.0"],
+  [
+    "an item that equals the original of a moved copy",
+    { a: [ann, bob] },
+    ({ a }) => ({ a: [a[1], hide(ann)], b: [finish(a[0])] }),
+    "a.1",
+  ],
+  ["a field that equals a moved one", { a: ann }, ({ a }) => ({ a: hide(ann), b: a }), "a"],
+  ["a changed item with toJSON", [ann], ([old]) => [{ toJSON: () => finish(old) }], "0"],
 ])("refuses %s", async (_, stored, change, path) => {
   await expect(update(stored, change)).rejects.toThrow(`: ${path}: it is unclear`);
+});
+
+test("refuses a copy of a nested object as the whole value", async () => {
+  const popped = update({ ...ann, next: bob }, ({ next }) => finish(next));
+  await expect(popped).rejects.toThrow("was not updated: it is unclear");
 });
 
 test("items that the schema converts and sorts change only if nothing is lost", async () => {

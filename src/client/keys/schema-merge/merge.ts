@@ -7,6 +7,8 @@ import { hasMore, type Sources } from "./sources";
 export class Merge {
   /** The parts of the argument that are the origin of something. */
   readonly kept = new Set<Contents>();
+  /** The returned objects that get hidden fields, each with its origin. */
+  readonly heirs: [old: Contents, part: Contents][] = [];
   /** The returned parts that have no origin. */
   readonly added = new Set<Contents>();
   /** The parts of each array or field that has got a new one, before and after the change. */
@@ -71,6 +73,7 @@ export class Merge {
     part: Contents,
     isInArray: boolean,
   ): object {
+    if (this.sources.ownsHidden(old)) this.heirs.push([old, part]);
     const fields = new Map(Object.entries(Object(source.value)));
     for (const name of old.parts.keys()) if (!part.parts.has(name)) fields.delete(name);
     for (const [name, field] of part.parts) {

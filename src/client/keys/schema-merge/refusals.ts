@@ -1,12 +1,14 @@
 /**
  * Refuses an update if an old part is gone, a new part may be its successor, and data is at stake:
- * hidden data would be lost, or a value would be converted twice. Nothing here assigns data.
+ * hidden data would be lost, or a value would be converted twice. It also refuses one if an old
+ * object with hidden fields has two possible successors. Nothing here assigns data.
  */
 
 import type { SchemaIssue } from "../../model/errors";
 import {
   type Contents,
   describe,
+  flatten,
   groupBy,
   idOf,
   leavesOf,
@@ -40,6 +42,20 @@ export function findLostData(merge: Merge): SchemaIssue | undefined {
     if (unclear) return { message: UNCLEAR, path: unclear.path };
   }
   return undefined;
+}
+
+/** Reports an object that only equals its origin, although that has been moved or copied. */
+export function findDoubtfulHeir({ heirs, origins, returned }: Merge): SchemaIssue | undefined {
+  const provenOrigins = (part: Contents) =>
+    [origins.sameAs(part) ?? origins.copiedFrom(part)].flat();
+  const byContents = heirs.filter(
+    ([old, part]) =>
+      part !== returned && idOf(part) === undefined && !provenOrigins(part).includes(old),
+  );
+  if (byContents.length === 0) return undefined;
+  const continued = new Set(flatten(returned).flatMap(provenOrigins));
+  const doubtful = byContents.find(([old]) => continued.has(old));
+  return doubtful && { message: UNCLEAR, path: doubtful[1].path };
 }
 
 /** `output` is the schema's output for the new value. */
@@ -76,8 +92,12 @@ type Succession = [olds: Contents[], news: Contents[]];
 
 /** A new part may succeed an old one if it has its place, mark or fields, and no other `id`. */
 function possibleSuccessors(merge: Merge, isGone: (old: Contents) => boolean): Succession[] {
-  const added = [...merge.added].filter(({ kind }) => kind !== "other");
-  if (added.length === 0) return [];
+  const added = [...merge.added].filter(({ kind, parts }) => kind !== "other" || parts.size > 0);
+  // The whole value always has an origin, but it can also be the copy of a nested object.
+  const byMark = [merge.returned, ...added]
+    .map((part): Succession => [merge.origins.copiedFrom(part).filter(isGone), [part]])
+    .filter(([olds]) => olds.length > 0);
+  if (added.length === 0) return byMark;
   const byPlace = merge.replacements.map(([olds, news]): Succession => {
     const gone = outermost(
       olds.filter((old) => !merge.kept.has(old)),
@@ -86,9 +106,6 @@ function possibleSuccessors(merge: Merge, isGone: (old: Contents) => boolean): S
     const kinds = new Set(gone.map(({ kind }) => kind));
     return [gone, outermost(news, (part) => merge.added.has(part) && kinds.has(part.kind))];
   });
-  const byMark = added.map(
-    (part): Succession => [merge.origins.copiedFrom(part).filter(isGone), [part]],
-  );
   // A clone has no mark, and may have been moved and changed.
   const shapes = groupBy(outermost([merge.before], isGone), (old) => fieldNames([old]).join());
   shapes.delete("");
