@@ -1,4 +1,5 @@
 /** Runs on Node. Prints what the bundled client does with a node and with misbehaving servers. */
+import { executionAsyncId } from "node:async_hooks";
 import { getEventListeners } from "node:events";
 import { createServer } from "node:net";
 import { brotliCompressSync, deflateSync, gzipSync } from "node:zlib";
@@ -145,6 +146,18 @@ const checks = {
       watched: value.events[0].value,
       invalidHeader: await failureOf(client.set("a", 1, { idempotencyKey: "a\nb" })),
     };
+  },
+  /** A promise has an ID only while hooks are enabled, which slows down the whole process. */
+  async hasPromiseHooks() {
+    const client = createClient({ endpoints: [endpoint] });
+    const hanging = () => new Promise(() => {});
+    await Promise.allSettled([
+      client.update("hooks/a", () => client.transact((tx) => tx.count("hooks/"))),
+      client.transact(() => Promise.reject(new Error("failed"))),
+      client.transact(hanging, { timeoutMs: 50 }),
+    ]);
+    await new Promise((resolve) => setImmediate(resolve));
+    return (await Promise.resolve().then(executionAsyncId)) !== 0;
   },
   /** Counts the requests that `fetch` sent, which only it marks with `sec-fetch-mode`. */
   async configuredAgent() {

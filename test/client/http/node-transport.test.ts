@@ -48,6 +48,7 @@ test.skipIf(!hasPrograms({ node: "nodejs" }))(
       otherServers: Array(2).fill("unexpected_answer unknown"),
       aborted: "aborted unknown",
       node: { values: [true, 1, [7]], watched: 1, invalidHeader: "invalid_request not_applied" },
+      hasPromiseHooks: false,
       configuredAgent: { byDefault: 0, withConnect: 1, composed: 2, wrapped: 3, withFactory: 4 },
       replacedFetch: "mocked",
     });

@@ -53,6 +53,26 @@ test("does not depend on hints, and pauses them after a refusal", () => {
   expect(requests.filter((body) => body.includes("~due"))).toHaveLength(1);
 });
 
+test("lets a namespace's jobs wait and complete at a full quota", () => {
+  using stage = startStage(undefined, { quotaBytes: 20_000 });
+  const { client, cluster, settle } = stage;
+  const queue = client.namespace("shop/").queue("q");
+  expect(() => {
+    for (;;) settle(queue.add(1));
+  }).toThrow("quota");
+  const { ready } = settle(queue.counts());
+  const seen = new Set<string>();
+  const handler = (job: ActiveJob<unknown>) => {
+    if (!seen.has(job.id)) job.postpone({ delayMs: 12_000 });
+    seen.add(job.id);
+  };
+  settle(queue.work(handler, { concurrency: 8 }));
+  cluster.run(3000);
+  expect(settle(queue.counts())).toEqual({ ready: 0, delayed: ready, active: 0, dead: 0 });
+  cluster.run(13_000);
+  expect([seen.size, settle(client.count("shop/q/jobs/"))]).toEqual([ready, 0]);
+});
+
 test.each([
   ["a cancel", null],
   ["a lost lease", { state: "dead", attempts: 1 }],
