@@ -23,7 +23,7 @@ export interface StoredBackup extends BackupPosition {
    */
   readonly series: number;
   readonly sequence: number;
-  /** When the state was read, in ms since the epoch, rounded down to seconds. */
+  /** When the state was read, in ms since the epoch and whole seconds; but see `timeOfNext`. */
   readonly wallMs: number;
   /** See `BackupSchedule.writer`. Null below `BACKUP_WRITER_LEVEL`. */
   readonly writer: string | null;
@@ -44,7 +44,7 @@ export const namePrefix = (cluster: ClusterId): string => `${NAME_START}${shortI
 export const isBehind = (state: BackupPosition, backup: BackupPosition): boolean =>
   state.revision < backup.revision || state.lastIndex < backup.lastIndex;
 
-export const toWholeSeconds = (wallMs: number): number => Math.floor(wallMs / 1000) * 1000;
+const toWholeSeconds = (wallMs: number): number => Math.floor(wallMs / 1000) * 1000;
 
 /** Names the backup that follows `newest`. */
 export function nextBackup(
@@ -152,6 +152,15 @@ export function findAllBackups(names: readonly string[]): readonly ListedBackup[
 /** Returns the newest backup of each other cluster, from the result of `findAllBackups`. */
 const newestOfOthers = <Backup extends ListedBackup>(all: readonly Backup[], own: string) =>
   all.filter(({ cluster }, position) => cluster !== own && cluster !== all[position - 1]?.cluster);
+
+/**
+ * Returns the time for the name of the next backup of `own`. Like a Lamport clock, it overtakes the
+ * other clusters' backups, so the names show the order of clusters even if their clocks differ.
+ */
+export function timeOfNext(all: readonly ListedBackup[], own: string, nowWallMs: number): number {
+  const ahead = newestOfOthers(all, own).filter(({ wallMs }) => wallMs > nowWallMs);
+  return Math.max(toWholeSeconds(nowWallMs), ...ahead.map(({ wallMs }) => wallMs + 1000));
+}
 
 const findLastBefore = (all: readonly ListedBackup[], cluster: string, { wallMs }: StoredBackup) =>
   all.find((backup) => backup.cluster === cluster && backup.wallMs < wallMs);

@@ -42,7 +42,7 @@ import {
   nextBackup,
   type StoredBackup,
   shortId,
-  toWholeSeconds,
+  timeOfNext,
 } from "./backup-names";
 import { BackupRun } from "./backup-run";
 import type { BackupSource } from "./backup-source";
@@ -70,6 +70,8 @@ export interface BackupSchedulerOptions {
 }
 
 interface Listing {
+  /** The backups of all clusters. */
+  readonly all: readonly ListedBackup[];
   /** The files with this cluster's ID. */
   readonly names: readonly string[];
   /** The backups that retention must spare. */
@@ -223,8 +225,10 @@ export class BackupScheduler implements Module {
     if (other !== null && this.#overlapping === null) logger("warn", describeOverlap(other));
     this.#overlapping = other;
     const newest = all.find((backup) => backup.cluster === cluster);
-    const withNext = newest ? [{ ...newest, wallMs: toWholeSeconds(clock.wallMs()) }, ...all] : all;
+    const wallMs = timeOfNext(all, cluster, clock.wallMs());
+    const withNext = newest ? [{ ...newest, wallMs }, ...all] : all;
     return {
+      all,
       names: names.filter((name) => name.startsWith(namePrefix(view.clusterId))),
       evidence: findOverlapEvidence(all, cluster),
       hidesOverlap: findOverlapping(withNext, cluster).length > overlapping.length,
@@ -261,11 +265,11 @@ export class BackupScheduler implements Module {
   async #backUpIfDue(run: BackupRun): Promise<number> {
     const { clock, logger, projection, schedule, source, view } = this.#options;
     const prefix = namePrefix(view.clusterId);
-    const { hidesOverlap, names } = await this.#list(run);
+    const { all, hidesOverlap, names } = await this.#list(run);
     this.#detectIntruder(names);
     this.#detectLostWrites(names);
     const newest = findBackups(this.#selectOwn(names))[0] ?? null;
-    this.#newest = newest;
+    this.#noteNewest(newest);
     const backup = await new Promise<Backup | RequestError>((resolve) =>
       source.open(null, READ_TIMEOUT_MS, resolve),
     );
@@ -274,7 +278,8 @@ export class BackupScheduler implements Module {
     const writer = projection.level >= BACKUP_WRITER_LEVEL ? schedule.writer : null;
     // The name follows those of all writers, because a former member's backups are older.
     const last = findBackups(names)[0] ?? null;
-    const stored = nextBackup(prefix, last, backup, clock.wallMs(), writer);
+    const wallMs = timeOfNext(all, shortId(view.clusterId), clock.wallMs());
+    const stored = nextBackup(prefix, last, backup, wallMs, writer);
     try {
       const isDue = newest === null || isBehind(backup, newest) || revealsFork(names, stored);
       const waitMs = isDue || hidesOverlap ? 0 : this.#waitMsAfter(newest);
@@ -284,7 +289,7 @@ export class BackupScheduler implements Module {
     } finally {
       backup.release();
     }
-    this.#newest = stored;
+    this.#noteNewest(stored);
     const listing = await this.#list(run);
     const own = this.#selectOwn(listing.names);
     const expired = findExpired(own, stored, schedule.keep).filter(
@@ -293,6 +298,13 @@ export class BackupScheduler implements Module {
     for (const name of expired) await run.remove(name);
     this.#detectLostWrites(own.filter((name) => !expired.includes(name)));
     return schedule.intervalMs;
+  }
+
+  /** A time in the future would hide overdue changes, so it counts as the time of discovery. */
+  #noteNewest(backup: StoredBackup | null): void {
+    if (backup?.name === this.#newest?.name) return;
+    const nowWallMs = this.#options.clock.wallMs();
+    this.#newest = backup && { ...backup, wallMs: Math.min(backup.wallMs, nowWallMs) };
   }
 
   #selectOwn(names: readonly string[]): readonly string[] {

@@ -1,6 +1,6 @@
 /** The exact timing of scheduled backups, their retries and metrics, with a scripted target. */
 import { expect, test } from "bun:test";
-import { findExpired, nextBackup } from "../../../src/actors/backups/backup-names";
+import { findAllBackups, findExpired, nextBackup } from "../../../src/actors/backups/backup-names";
 import { BACKUP_STALL_MS, BackupScheduler } from "../../../src/actors/backups/backup-scheduler";
 import { noLeader } from "../../../src/model/errors";
 import { FakeClock } from "../../support/fake-clock";
@@ -170,6 +170,30 @@ test("a cluster that follows another reports nothing and spares no backup", asyn
     await runUntil(second * 1000);
   }
   expect([scheduler.problem(), state.names.length, state.names[0]]).toEqual([null, 3, DRILL]);
+});
+
+const AHEAD = "balsa-drill-01-000001-19700101T010000Z-r90-i90.backup";
+
+test("an idle cluster reveals another one whose clock is an hour ahead", async () => {
+  const { runUntil, scheduler, state } = scheduling(3_600_000);
+  await runUntil(5000);
+  state.names.push(AHEAD);
+  await runUntil(122_000);
+  expect(scheduler.problem()).toContain("another cluster, drill");
+  expect(state.names).toHaveLength(3);
+});
+
+test("a cluster follows one whose clock was ahead, and its metrics use its own", async () => {
+  const { metric, projection, runUntil, scheduler, state } = scheduling();
+  state.names.push(AHEAD);
+  await runUntil(5000);
+  projection.revision++;
+  await runUntil(15_000);
+  projection.revision++;
+  await runUntil(20_000);
+  expect(findAllBackups(state.names).map(({ cluster }) => cluster)).toEqual(["c", "c", "drill"]);
+  expect(scheduler.problem()).toBeNull();
+  expect([metric("age_seconds"), metric("last_success_timestamp_seconds")]).toEqual([5, 10.25]);
 });
 
 test("a state behind the newest backup starts a series, which leaves the others alone", () => {

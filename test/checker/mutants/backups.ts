@@ -134,6 +134,27 @@ const listingIgnored: Mutant = {
   },
 };
 
+/** Another cluster stores a backup whose time is `laterMs` after that of this cluster's first. */
+const besideDrill = (laterMs: number): Script => ({
+  seedsMax: 1,
+  play(stage) {
+    const { kit } = stage;
+    const store = startBackups(stage);
+    writeAndBackUp(stage, store, "first");
+    const wallMs = (store.backups[0]?.wallMs ?? 0) + laterMs;
+    const drill = nextBackup("balsa-drill-", null, { revision: 0, lastIndex: 0 }, wallMs);
+    store.files.set(drill.name, new Uint8Array());
+    for (const text of "abcd") writeAndBackUp(stage, store, text);
+    kit.kill(kit.leader());
+    writeAndBackUp(stage, store, "under another leader");
+    const overlaps = () => findOverlapping(findAllBackups([...store.files.keys()]), "drill");
+    stage.demand(BACKUPS_RETAINED, () => overlaps().length === 1, 0);
+    store.files.delete(drill.name);
+    writeAndBackUp(stage, store, "alone");
+    stage.demand(BACKUPS_RETAINED, () => store.files.size === SETTINGS.keep, 1000);
+  },
+});
+
 const otherClustersIgnored: Mutant = {
   id: "other-clusters-backups-ignored",
   bug: "A leader lists only its own backups, so retention deletes the evidence of an overlap.",
@@ -150,25 +171,28 @@ const otherClustersIgnored: Mutant = {
         },
     ),
   ],
-  script: {
-    seedsMax: 1,
-    play(stage) {
-      const { kit } = stage;
-      const store = startBackups(stage);
-      writeAndBackUp(stage, store, "first");
-      const wallMs = (store.backups[0]?.wallMs ?? 0) + 1000;
-      const drill = nextBackup("balsa-drill-", null, { revision: 0, lastIndex: 0 }, wallMs);
-      store.files.set(drill.name, new Uint8Array());
-      for (const text of "abcd") writeAndBackUp(stage, store, text);
-      kit.kill(kit.leader());
-      writeAndBackUp(stage, store, "under another leader");
-      const overlaps = () => findOverlapping(findAllBackups([...store.files.keys()]), "drill");
-      stage.demand(BACKUPS_RETAINED, () => overlaps().length === 1, 0);
-      store.files.delete(drill.name);
-      writeAndBackUp(stage, store, "alone");
-      stage.demand(BACKUPS_RETAINED, () => store.files.size === SETTINGS.keep, 1000);
-    },
-  },
+  script: besideDrill(1000),
+};
+
+const otherClockIgnored: Mutant = {
+  id: "other-clusters-clock-ignored",
+  bug: "A leader does not overtake a backup from the future, so a drill passes for its successor.",
+  source: "ours: the names show the order of clusters even if their clocks differ",
+  caughtBy: [BACKUPS_RETAINED],
+  patches: (countCall) => [
+    replace<BackupRun["upload"]>(
+      BackupRun.prototype,
+      "upload",
+      (original) =>
+        async function (this: BackupRun, name, backup) {
+          countCall();
+          const [previous] = findBackups(await this.list(name.split("-", 2).join("-")));
+          const time = (previous?.name ?? name).split("-")[4] ?? "";
+          return original.call(this, name.split("-").with(4, time).join("-"), backup);
+        },
+    ),
+  ],
+  script: besideDrill(86_400_000),
 };
 
 export const backupMutants: readonly Mutant[] = [
@@ -176,4 +200,5 @@ export const backupMutants: readonly Mutant[] = [
   uploadNeverTimesOut,
   listingIgnored,
   otherClustersIgnored,
+  otherClockIgnored,
 ];
