@@ -58,11 +58,14 @@ export interface FoundingSettings {
   readonly abandonedClusters: readonly string[];
 }
 
-/** The newest backup at `--backup-to`. */
+/** The newest backup at `--backup-to`. Of overlapping clusters, those given up come last. */
 export interface LatestBackup {
   readonly kind: "found";
+  /** What to pass to `--restore`. */
   readonly location: string;
   readonly cluster: string;
+  /** The other clusters that stored backups there at the same time. */
+  readonly overlapping: readonly string[];
   /** In ISO 8601. */
   readonly takenAt: string;
   /** Whether its cluster was itself created by a restore. */

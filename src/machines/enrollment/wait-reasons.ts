@@ -72,7 +72,7 @@ const WORDING: {
     `--backup-to cannot be listed, so it may have backups of an earlier cluster (${cause}): ` +
     "fix it, or found the cluster without --backup-to",
   earlier_cluster: ({ restoreFile }, { latest }) => {
-    const consent = `--new-cluster-after ${latest.cluster}`;
+    const consent = consentTo(latest);
     const restore = `--restore ${latest.location}${latest.wasRestored ? ` ${consent}` : ""}`;
     const action = restoreFile === null ? "found an empty cluster" : `restore ${restoreFile}`;
     return (
@@ -81,7 +81,7 @@ const WORDING: {
     );
   },
   restore_unconfirmed: (_, { latest }) =>
-    `${describeLoss(latest)}, or confirm the restore with --new-cluster-after ${latest.cluster}, ` +
+    `${describeLoss(latest)}, or confirm the restore with ${consentTo(latest)}, ` +
     "because --restore may be left over from the restore that created that cluster",
   not_all_empty: (applicant) =>
     "a new cluster is founded only when all peers answer that they are " +
@@ -119,8 +119,14 @@ const describeLastResort = ({ isOutdated, lastResort }: Damage): string =>
 export const describeLatest = (latest: Pick<LatestBackup, "cluster" | "takenAt">): string =>
   `--backup-to has a backup of cluster ${latest.cluster} from ${latest.takenAt}`;
 
-const describeLoss = (latest: LatestBackup): string =>
-  `${describeLatest(latest)}, but no reachable peer has data: mount the volumes`;
+function describeLoss(latest: LatestBackup): string {
+  const others = latest.overlapping.map((id) => `cluster ${id} ran at the same time`);
+  const evidence = describeLatest(latest) + inParentheses(others);
+  return `${evidence}, but no reachable peer has data: mount the volumes`;
+}
+
+const consentTo = ({ cluster, overlapping }: LatestBackup): string =>
+  `--new-cluster-after ${[...overlapping, cluster].join()}`;
 
 const inParentheses = (details: readonly string[]): string =>
   details.length === 0 ? "" : ` (${details.join("; ")})`;

@@ -1,7 +1,7 @@
 /** Finds the backups at `--backup-to`, which show that an empty node has lost a cluster. */
 import { open, stat } from "node:fs/promises";
 import { basename } from "node:path";
-import { findAllBackups } from "../../actors/backups/backup-names";
+import { findAllBackups, findOverlapping } from "../../actors/backups/backup-names";
 import type { Clock } from "../../actors/runtime/clock";
 import type { Logger } from "../../actors/runtime/logger";
 import type { LatestBackup, Listing } from "../../machines/enrollment/survey";
@@ -60,18 +60,23 @@ async function findLatest(
   warn: (message: string) => void,
 ): Promise<Listing | null> {
   if (backups === null) return null;
-  let latest: LocatedBackup | undefined;
+  let all: readonly LocatedBackup[];
   try {
-    [latest] = await listBackups(backups.to, environment);
+    all = await listBackups(backups.to, environment);
   } catch (error) {
     return unlistable(error instanceof Error ? error.message : String(error));
   }
-  if (latest === undefined) return null;
+  const [newest] = all;
+  if (newest === undefined) return null;
+  // Of clusters that ran at the same time, any can be the lost one, so each must be given up.
+  const candidates = [newest, ...findOverlapping(all, newest.cluster)];
+  const latest = candidates.find((one) => !abandonedClusters.includes(one.cluster)) ?? newest;
+  const overlapping = candidates.filter((one) => one !== latest).map((one) => one.cluster);
   const { cluster, lastIndex, path } = latest;
   // A restore raises the log index. A cluster that gets that far by itself is treated the same.
   const wasRestored = lastIndex >= RESTORE_STEP;
-  const location = formatLocation(backups);
-  const found = { kind: "found", ...identify(latest), location, wasRestored } as const;
+  const location = latest === newest ? formatLocation(backups) : path;
+  const found = { kind: "found", ...identify(latest), location, overlapping, wasRestored } as const;
   if (await isUpToDate(restoreFile, latest, environment)) {
     const isLocation = await namesLocation(restoreFile);
     return { ...found, restores: isLocation ? "latest_at_location" : "latest_file" };

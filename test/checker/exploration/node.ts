@@ -193,7 +193,8 @@ export const listingOf = (cluster: string): Listing => ({
   kind: "found",
   location: "backups",
   cluster,
-  wallMs: 0,
+  overlapping: [],
+  takenAt: "",
   wasRestored: false,
   restores: "other",
 });

@@ -68,6 +68,23 @@ test.each([
   expect(objection).toEndWith(`--new-cluster-after ${LAST}`);
 });
 
+test("giving up one of two overlapping clusters does not give up the other", async () => {
+  const shared = join(folder, "shared");
+  mkdirSync(shared);
+  const [, ofOther] = [LAST, FIRST, LAST].map((cluster, at) => {
+    const name = `balsa-${cluster}-01-00000${at}-2020010${at + 1}T000000Z-r${at}-i${at}.backup`;
+    writeFileSync(join(shared, name), "");
+    return join(shared, name);
+  });
+  const objectionAfter = (...args: string[]) =>
+    nodeWith("--backup-to", shared, "--new-cluster-after", ...args).objection();
+  const objection = await objectionAfter(LAST);
+  expect(objection).toContain(`restore that backup with --restore ${ofOther},`);
+  expect(objection).toEndWith(`--new-cluster-after ${LAST},${FIRST}`);
+  expect(await objectionAfter(`${LAST},${FIRST}`)).toBeNull();
+  expect(await objectionAfter(LAST, "--restore", ofOther)).toBeNull();
+});
+
 test("`balsa restore` of an older backup is obeyed with one warning", async () => {
   const { clock, objection, take } = nodeWith("restore", "--restore", older, "--backup-to", store);
   expect(await objection()).toBeNull();
