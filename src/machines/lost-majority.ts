@@ -23,13 +23,18 @@ export interface LostMajority {
   readonly survivors: readonly string[];
 }
 
-/** Checks the cluster of `member`. A voter that is slow or down never counts as lost. */
+/**
+ * Checks the cluster of `member`. A voter that is slow or down never counts as lost. Returns null
+ * if a member has lost entries or has another history, because the operator must then choose.
+ */
 export function findLostMajority(
   member: MemberState,
   replies: readonly PeerReply[],
 ): LostMajority | null {
-  if (member.hasLeader || replies.some(({ reply }) => reply.kind === "member" && reply.hasLeader))
-    return null;
+  const peers = replies.flatMap(({ reply }) => (reply.kind === "member" ? [reply] : []));
+  const isStranded = (one: MemberState) =>
+    !one.hasLeader && one.mayVote !== false && relation(member, one.clusterId) === "same";
+  if (![member, ...peers].every(isStranded)) return null;
   const { learners, voters } = member.committed;
   const lost = replies.flatMap(({ reply, ...peer }) => {
     const voter = findNamesake(voters, peer);

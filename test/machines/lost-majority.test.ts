@@ -2,8 +2,10 @@ import { expect, test } from "bun:test";
 import { findLostMajority } from "../../src/machines/lost-majority";
 
 const REPLIES = {
-  member: { kind: "member", hasLeader: false },
-  led: { kind: "member", hasLeader: true },
+  member: { kind: "member", clusterId: "one", hasLeader: false },
+  led: { kind: "member", clusterId: "one", hasLeader: true },
+  truncated: { kind: "member", clusterId: "one", hasLeader: false, mayVote: false },
+  rival: { kind: "member", clusterId: "two", hasLeader: false },
   down: { kind: "failed" },
   marked: { kind: "removed", clusterId: "one" },
   foreign: { kind: "removed", clusterId: "two" },
@@ -21,6 +23,8 @@ test.each([
   ["marked foreign member", null],
   ["founding founding member", null],
   ["marked marked marked member led", null],
+  ["wiped wiped truncated", null],
+  ["marked marked marked member rival", null],
 ])("the voters %p need a recovery on %p", (states, survivors) => {
   const replies = states
     .split(" ")

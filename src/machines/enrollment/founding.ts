@@ -5,6 +5,7 @@
 import { assert } from "../../base/assert";
 import type { ListedPeer } from "../../model/enrollment";
 import type { Configuration, NodeId } from "../../model/types";
+import { findLostMajority } from "../lost-majority";
 import {
   type Admission,
   type Applicant,
@@ -99,11 +100,12 @@ function compareBackups(applicant: Applicant): WaitReason | null {
 
 /** Explains why the peers allow neither founding nor joining. */
 function findObstacle(applicant: Applicant): WaitReason {
-  const { damage, formerCluster, pinnedCluster } = applicant;
+  const { damage, formerCluster, pinnedCluster, survey } = applicant;
   const members = membersIn(applicant);
   if (spansRecovery(members)) return { kind: "split_by_recovery" };
   if (members.some(({ reply }) => reply.hasLeader)) return { kind: "several_clusters" };
-  if (members.length > 0) return { kind: "no_leader" };
+  const [best] = members.toSorted((a, b) => b.reply.committedIndex - a.reply.committedIndex);
+  if (best) return { kind: "no_leader", lostMajority: findLostMajority(best.reply, survey) };
   if (damage) return { kind: "damaged", damage };
   if (formerCluster !== null) return { kind: "removed" };
   return { kind: pinnedCluster === null ? "not_all_empty" : "pinned_elsewhere" };

@@ -1,6 +1,7 @@
 /** The reasons why a node waits to become a member, and their wording. */
 import type { BackupOffer } from "../../model/enrollment";
 import type { Member } from "../../model/types";
+import { describeLostMajority, type LostMajority } from "../lost-majority";
 import {
   type Answer,
   type Applicant,
@@ -17,7 +18,7 @@ interface Details {
   cluster_running: unknown;
   split_by_recovery: unknown;
   several_clusters: unknown;
-  no_leader: unknown;
+  no_leader: { readonly lostMajority: LostMajority | null };
   damaged: { readonly damage: Damage };
   removed: unknown;
   pinned_elsewhere: unknown;
@@ -52,10 +53,9 @@ const WORDING: {
     `one side, and this node joins the other${listPeers(applicant)}`,
   several_clusters: (applicant) =>
     `--peers lists members of different clusters${listPeers(applicant)}`,
-  no_leader: (applicant) =>
-    "the cluster has no leader, and a majority of its voters must agree to admit this node; " +
-    "check that they run and that their volumes are mounted; " +
-    `if they are lost for good, run \`balsa recover\` on a survivor${listPeers(applicant)}`,
+  no_leader: (applicant, { lostMajority }) =>
+    (lostMajority === null ? AWAIT_MAJORITY : describeLostMajority(lostMajority)) +
+    listPeers(applicant),
   damaged: (applicant, { damage }) =>
     "it keeps its files until a healthy majority admits it again; " +
     `${describeLastResort(damage)}${listPeers(applicant)}`,
@@ -94,6 +94,10 @@ const WORDING: {
     `the founders have different backups: ${SHARE_BACKUP}${listBackups(applicant)}`,
 };
 
+const AWAIT_MAJORITY =
+  "the cluster has no leader, and a majority of its voters must agree to admit this node; " +
+  "check that they run and that their volumes are mounted; " +
+  "if they are lost for good, run `balsa recover` on a survivor";
 const SHARE_BACKUP = "copy the one that you want to every node, and restore that file";
 
 export const WAIT_REASONS: readonly string[] = Object.keys(WORDING);

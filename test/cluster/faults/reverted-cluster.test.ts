@@ -16,7 +16,7 @@ async function revertAndRecover(nodes: NamedNodes): Promise<void> {
     renameSync(`${dataOf(name)}.copy`, dataOf(name));
   };
   const why = async (name: string) => {
-    await nodes.logs(name, name === "c" ? "no majority can vote" : "c is a member");
+    await nodes.logs(name, "no majority can vote");
     return (await fetch(`${nodes.urlOf(name)}/v1/why`)).text();
   };
   nodes.start("abc");
@@ -39,7 +39,7 @@ async function revertAndRecover(nodes: NamedNodes): Promise<void> {
 
   const command = ADVICE.exec(await why("c"))?.[1] ?? expect.unreachable();
   for (const name of "ab") {
-    expect(await why(name)).toContain("run `balsa recover");
+    expect(await why(name)).toMatch(ADVICE);
     expect(existsSync(join(dataOf(name), ROLLBACK_FILE))).toBe(true);
   }
   await nodes.stop("c");

@@ -131,6 +131,15 @@ test.each([
   expect(conclude("x", ...replies)).toBe(conclusion);
 });
 
+test.each([
+  ["x", removed],
+  [null, empty()],
+])("a node of cluster %p names the recovery if too few voters are left", (cluster, own) => {
+  expect(conclude(cluster, own, removed, member({ hasLeader: false }))).toContain(
+    "stop c, run `balsa recover --data DIR --yes` on c",
+  );
+});
+
 test("the founders are lost once a majority of them answer from other disks", () => {
   const areLost = (...replies) => rules.hasLostFounders(surveyOf(replies), FOUNDERS);
   expect(areLost(member(), down, down)).toBe(false);
