@@ -48,7 +48,10 @@ export class Endpoints {
         throw new TypeError("an endpoint must not contain credentials: use the token option");
       }
       if (endpoint === null) {
-        throw new TypeError(`${JSON.stringify(text)} is not an endpoint such as 127.0.0.1:8081`);
+        const hint = /[^/]\/[^/]/.test(text) ? "; it cannot have a path" : "";
+        throw new TypeError(
+          `${JSON.stringify(text)} is not an endpoint such as 127.0.0.1:8081${hint}`,
+        );
       }
       return endpoint;
     });

@@ -17,6 +17,7 @@ import {
   findDoubleConversion,
   findDoubtfulHeir,
   findLostData,
+  findSharedData,
 } from "./schema-merge/refusals";
 import { Sources } from "./schema-merge/sources";
 
@@ -54,7 +55,7 @@ export async function applyUpdate<Value>(
     returned = describe(await run(origins.argument));
     const merge = new Merge(sources, origins, before, returned);
     const next = storable(merge.run());
-    const doubt = findLostData(merge) ?? findDoubtfulHeir(merge);
+    const doubt = findLostData(merge) ?? findDoubtfulHeir(merge) ?? findSharedData(merge);
     if (doubt) throw refusal(key, doubt);
     const output = await read(parseValue(next));
     const issue = findComputedField(merge, output) ?? findDoubleConversion(merge, output);

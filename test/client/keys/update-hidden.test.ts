@@ -237,3 +237,25 @@ test("random edits have the same effect through a schema as on the stored value"
   expect(counts.stored).toBeGreaterThan(320);
   expect(counts.refused).toBeGreaterThan(0);
 });
+
+test("stores the returned items if it is unclear which of two converted ones was removed", async () => {
+  const read = (roles) => roles.map((role) => (role === "admin" ? "read" : role));
+  const stored = ["admin", "read", "write"];
+  expect(await update(stored, (roles) => roles.slice(1), read)).toEqual(["read", "write"]);
+  expect(await update(stored, (roles) => roles.slice(0, 2), read)).toEqual(["admin", "read"]);
+});
+
+test("refuses a new item that shares hidden fields with its template", async () => {
+  const stored = [{ id: 1, prefs: ann }];
+  await expect(update(stored, ([old]) => [old, { ...old, id: 2 }])).rejects.toThrow(
+    "copy that item with structuredClone",
+  );
+  const cloned = await update(stored, ([old]) => [old, { ...structuredClone(old), id: 2 }]);
+  expect(cloned).toEqual([...stored, { id: 2, prefs: hide(ann) }]);
+});
+
+test("refuses a copy whose id differs from the hidden one", async () => {
+  const read = (all) => all.map(({ name }) => ({ name }));
+  const replace = ([old]) => [{ ...old, id: 3, name: "eve" }];
+  await expect(update([{ ...ann, id: 1 }], replace, read)).rejects.toThrow("it is unclear");
+});

@@ -81,6 +81,9 @@ export function idOf({ parts }: Contents): string | undefined {
   return id?.value === undefined || id.value === null ? undefined : id.text;
 }
 
+export const haveDifferentIds = (one: Contents, other: Contents): boolean =>
+  idOf(one) !== undefined && idOf(other) !== undefined && idOf(one) !== idOf(other);
+
 /** `Map.groupBy`, which Node 20 lacks. It leaves out the items without a key. */
 export function groupBy<Item, Key>(
   items: readonly Item[],

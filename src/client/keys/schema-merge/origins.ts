@@ -8,7 +8,16 @@
  */
 
 import { isPlain } from "../../arguments/storable";
-import { type Contents, flatten, groupBy, idOf, partsOf, textOf } from "./contents";
+import {
+  areEqual,
+  type Contents,
+  flatten,
+  groupBy,
+  haveDifferentIds,
+  idOf,
+  partsOf,
+  textOf,
+} from "./contents";
 import type { Sources } from "./sources";
 
 export type Matches = Map<Contents, Contents | undefined>;
@@ -83,6 +92,9 @@ export class Origins {
     for (const [text, parts] of groupBy(unmatched(), textOf)) {
       const equals = byText.get(text) ?? [];
       if (equals.concat(parts.flatMap((part) => this.copiedFrom(part))).some(hasHidden)) continue;
+      // Items that only the schema makes equal differ as stored, so it matters which were removed.
+      const areStoredAlike = areEqual(equals.map((old) => this.sources.of(old)));
+      if (parts.length < equals.length && !areStoredAlike) continue;
       for (const [at, part] of parts.entries()) origins.set(part, equals[at] ?? equals.at(-1));
     }
     return origins;
@@ -102,7 +114,9 @@ export class Origins {
   /** Whether `part` has a different `id`, or is a copy of something else. */
   private areDistinct(old: Contents, part: Contents): boolean {
     const copied = this.copiedFrom(part);
-    return haveDifferentIds(old, part) || (copied.length > 0 && !copied.includes(old));
+    // The schema may hide the `id`.
+    const withId = idOf(old) === undefined ? (this.sources.of(old) ?? old) : old;
+    return haveDifferentIds(withId, part) || (copied.length > 0 && !copied.includes(old));
   }
 
   /** Hidden data belongs to the closest object, so that includes the hidden items of its arrays. */
@@ -168,6 +182,3 @@ const symbolsOf = (value: unknown): symbol[] =>
 
 const only = (group: readonly Contents[] | undefined): Contents | undefined =>
   group?.length === 1 ? group[0] : undefined;
-
-const haveDifferentIds = (one: Contents, other: Contents): boolean =>
-  idOf(one) !== undefined && idOf(other) !== undefined && idOf(one) !== idOf(other);

@@ -10,6 +10,7 @@ import {
   describe,
   flatten,
   groupBy,
+  haveDifferentIds,
   idOf,
   leavesOf,
   partAt,
@@ -21,8 +22,11 @@ import type { Merge } from "./merge";
 const COMPUTED = "the schema computes this field, so change the stored field that it comes from";
 const UNCLEAR =
   "it is unclear whether this is new or continues an object with data that the schema hides or " +
-  "converts; change or move the original object, give each object a unique id, or remove the " +
-  "old one in a separate update";
+  "converts; change or move the original object instead of a copy, give each object of an array " +
+  "a unique id, or remove the old one in a separate update";
+const SHARED =
+  "the new item would get the hidden fields of the item that it copies; " +
+  "copy that item with structuredClone";
 const UNTRACED =
   "the schema rearranges this value, so its hidden data cannot be kept; give each item a unique " +
   "field that the schema does not convert, or update the key without the schema";
@@ -56,6 +60,20 @@ export function findDoubtfulHeir({ heirs, origins, returned }: Merge): SchemaIss
   const continued = new Set(flatten(returned).flatMap(provenOrigins));
   const doubtful = byContents.find(([old]) => continued.has(old));
   return doubtful && { message: UNCLEAR, path: doubtful[1].path };
+}
+
+/** Reports a nested object with hidden fields that a new item shares with the item it copies. */
+export function findSharedData({ added, heirs, kept, origins }: Merge): SchemaIssue | undefined {
+  const templates = [...added].flatMap((part) =>
+    origins
+      .copiedFrom(part)
+      .filter((old) => kept.has(old) && haveDifferentIds(old, part))
+      .map((old) => [new Set(flatten(old)), new Set(flatten(part))] as const),
+  );
+  const shared = heirs.find(([old, part]) =>
+    templates.some(([olds, news]) => olds.has(old) && news.has(part)),
+  );
+  return shared && { message: SHARED, path: shared[1].path };
 }
 
 /** `output` is the schema's output for the new value. */
