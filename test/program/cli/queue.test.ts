@@ -132,6 +132,15 @@ describe("adding a job", () => {
     ]) {
       expect((await cli.run(["queue", "add", ...bad])).code).toBe(2);
     }
+    const tooLong = await cli.run([
+      "queue",
+      "add",
+      "q",
+      '{"id":12345678901234567890}',
+      "--as",
+      "json",
+    ]);
+    expect(tooLong).toMatchObject({ code: 2, err: expect.stringContaining("column 7") });
     expect((await cli.json(["queue", "show", "q"])).out).toMatchObject({ ready: 0, delayed: 1 });
   });
 

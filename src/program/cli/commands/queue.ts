@@ -6,6 +6,7 @@ import {
   type DeadLetter,
   isClientError,
   type JobOptions,
+  JsonText,
   type NewValue,
 } from "../../../client/index";
 import { findQueues } from "../../../client/overview/find-queues";
@@ -17,6 +18,8 @@ import {
   readQueueStatuses,
   type WorkerStatus,
 } from "../../../client/overview/queue-status";
+import { RequestError } from "../../../model/errors";
+import { parseStrictJson } from "../../../model/strict-json";
 import { readPositive, readWait } from "../arguments";
 import { type Context, printResult, type Run } from "../context";
 import { withExamples } from "../examples";
@@ -108,6 +111,7 @@ function addJobCommand(queue: CommandUnknownOpts, run: Run): void {
 }
 
 async function add(context: Context, name: string, value: NewValue, options: JobOptions) {
+  if (value instanceof JsonText) assertStorable(value);
   const { client, signal } = context;
   const queue = client.queue<NewValue>(name);
   const id = options.id ?? queue.store.client.calls.runtime.drawIdempotencyKey();
@@ -120,6 +124,15 @@ async function add(context: Context, name: string, value: NewValue, options: Job
   });
   if (!result.added) printNote(context, `nothing was added: ${name} already has the job ${id}`);
   return printResult(context, result, () => `${escapeControls(id)}\n`);
+}
+
+/** The node would report a position in the job's transaction instead of one in the value. */
+function assertStorable({ text }: JsonText): void {
+  try {
+    parseStrictJson(text);
+  } catch (error) {
+    throw error instanceof RequestError ? new UsageError(error.message) : error;
+  }
 }
 
 /** Prints a remark to standard error. JSON output has a field for it instead. */
