@@ -77,11 +77,13 @@ export class Survivor {
     this.#acknowledgedIndex = Math.max(this.#slot?.lostUpTo ?? 0, unusable[0]?.lastIndex ?? 0);
     withSegments(files, (all) => this.applyLog(all, loaded?.snapshot.info ?? null));
     if (this.damages.length > 0) this.damages.push(...unusable.map(({ line }) => line));
-    if (this.damages.length > 0 && this.state.appliedIndex === 0) {
+    // The result would be an empty cluster in the place of one that may have had data.
+    if (this.state.appliedIndex === 0) {
+      const cause = this.damages.join("; ") || "this node has lost its entries, or never had any";
       throw new StartupError(
         "data_unreadable",
-        `no snapshot or log entry is usable (${this.damages.join("; ")}): recover another ` +
-          `node, or ${RESTORE_A_BACKUP}`,
+        `no snapshot or log entry is usable (${cause}): recover another node, or ` +
+          RESTORE_A_BACKUP,
       );
     }
     const marker = this.#tolerate(() => readCorruptionMarker(files));

@@ -106,6 +106,12 @@ class Survivor {
     return file.read(0, file.size).slice();
   }
 
+  truncateAfter(index: number): this {
+    const { borders } = readSegment(this.bytesOf(SEGMENT));
+    this.rig.disk.cut(SEGMENT, borders[2 * index + 1] ?? 0);
+    return this;
+  }
+
   damageEntry(index: number): this {
     const { borders } = readSegment(this.bytesOf(SEGMENT));
     this.rig.disk.flipBit(SEGMENT, (borders[2 * index] ?? 0) - 1);
@@ -137,6 +143,7 @@ describe("recovery", () => {
 
   test.each([0, 4, 5, 6])("skips revisions and their history each time, at level %d", (level) => {
     const survivor = Survivor.withEntries(0);
+    survivor.configure(founders);
     if (level > 0) survivor.raiseLevel(level);
     for (const revision of [RESTORE_STEP, 2 * RESTORE_STEP]) {
       survivor.recover();
@@ -195,7 +202,7 @@ describe("recovery", () => {
   test.each([
     ["intact data", () => {}, 6],
     ["a damaged log", (survivor: Survivor) => survivor.damageEntry(3), 5],
-    ["a lost log", ({ rig }: Survivor) => rig.disk.lose(SEGMENT), 0],
+    ["a truncated log", (survivor: Survivor) => survivor.truncateAfter(1), 4],
     ["a lost vote", ({ rig }: Survivor) => rig.disk.lose(HARD_STATE_FILE), 6],
   ])("of %s is atomic, and can be repeated after a crash at any operation", (_, damage, level) => {
     const prepare = () => {
@@ -340,12 +347,11 @@ describe("the recovery plan", () => {
   });
 
   test("warns of lost log entries, and clears that state when forced", () => {
-    const survivor = Survivor.withEntries(5);
-    survivor.rig.disk.lose(SEGMENT);
+    const survivor = Survivor.withEntries(5).truncateAfter(1);
     const { warnings: doubts, index } = survivor.recover();
     expect(doubts).toEqual([
-      expect.stringContaining("any writes after entry 0 are lost"),
-      "its log ends with entry 0, but it acknowledged entries up to 5, which are missing here: " +
+      expect.stringContaining("any writes after entry 1 are lost"),
+      "its log ends with entry 1, but it acknowledged entries up to 5, which are missing here: " +
         "another survivor may have them",
     ]);
     expect(index).toBe(logIndex(6));
@@ -367,6 +373,15 @@ describe("the recovery plan", () => {
 
   test("names restore if nothing is usable", () => {
     expect(() => Survivor.withEntries(5).damageEntry(1).plan()).toThrow("`balsa restore BACKUP`");
+  });
+
+  test("refuses a node that has lost all its entries, or never had any", () => {
+    const erased = Survivor.withEntries(5);
+    erased.rig.close(erased.open());
+    erased.rig.disk.lose(SEGMENT);
+    for (const survivor of [erased, Survivor.withEntries(0)]) {
+      expect(() => survivor.plan()).toThrow(/recover another node, or .*`balsa restore BACKUP`/);
+    }
   });
 
   test("warns if the log shows the node as removed or unknown", () => {
