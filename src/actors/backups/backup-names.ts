@@ -7,6 +7,7 @@
  * Backups are ordered by series and sequence, never by time, because clocks can be wrong.
  */
 import type { ClusterId } from "../../model/types";
+import { RESTORE_STEP } from "../../store/directory/restore";
 import { PARTIAL_SUFFIX } from "./backup-target";
 
 /** The state that a backup contains. */
@@ -18,8 +19,8 @@ export interface BackupPosition {
 export interface StoredBackup extends BackupPosition {
   readonly name: string;
   /**
-   * Increases when the cluster is behind its newest backup: it was founded again with the same
-   * flags, or has lost writes in a recovery. Retention never deletes from an earlier series.
+   * Increases when the cluster may lack writes of its newest backup: it is behind that backup, or
+   * was recovered under the same ID. Retention never deletes from an earlier series.
    */
   readonly series: number;
   readonly sequence: number;
@@ -44,6 +45,13 @@ export const namePrefix = (cluster: ClusterId): string => `${NAME_START}${shortI
 export const isBehind = (state: BackupPosition, backup: BackupPosition): boolean =>
   state.revision < backup.revision || state.lastIndex < backup.lastIndex;
 
+/**
+ * A recovery skips at least `RESTORE_STEP` revisions without entries, so its lost writes do not
+ * leave it behind. Half of the step allows for a survivor that lagged behind the backup.
+ */
+const wasRecoveredSince = (state: BackupPosition, backup: BackupPosition): boolean =>
+  state.revision - backup.revision - (state.lastIndex - backup.lastIndex) > RESTORE_STEP / 2;
+
 const toWholeSeconds = (wallMs: number): number => Math.floor(wallMs / 1000) * 1000;
 
 /** Names the backup that follows `newest`. */
@@ -54,7 +62,9 @@ export function nextBackup(
   nowWallMs: number,
   writer: string | null = null,
 ): StoredBackup {
-  const continues = newest !== null && !isBehind({ lastIndex, revision }, newest);
+  const state = { lastIndex, revision };
+  const continues =
+    newest !== null && !isBehind(state, newest) && !wasRecoveredSince(state, newest);
   const series = continues ? newest.series : (newest?.series ?? 0) + 1;
   const sequence = continues ? newest.sequence + 1 : 1;
   const wallMs = toWholeSeconds(nowWallMs);
@@ -121,7 +131,9 @@ export function findFork<Backup extends StoredBackup>(
  * Returns the backup whose successor lacks some of its writes, in one cluster's backups, newest
  * first. There is none once that backup is moved away, or retention has deleted such successors.
  */
-export const findUndone = (backups: readonly StoredBackup[]): StoredBackup | null =>
+export const findUndone = <Backup extends StoredBackup>(
+  backups: readonly Backup[],
+): Backup | null =>
   backups.find((backup, position) => {
     const next = backups[position - 1];
     return next !== undefined && next.series !== backup.series && isBehind(next, backup);

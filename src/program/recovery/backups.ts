@@ -33,6 +33,7 @@ import type { Environment } from "../config/flags";
 import {
   chooseLatest,
   describeChoice,
+  describeEarlierSeries,
   findPacked,
   findUnscheduled,
   type LocatedBackup,
@@ -113,7 +114,7 @@ interface DownloadOptions {
   readonly logger?: Logger;
 }
 
-/** Receives what an import from etcd changes or leaves out. */
+/** Receives what the backup may lack, and what an import from etcd changes or leaves out. */
 type Warn = (message: string) => void;
 
 /** A backup that is readable until it is closed. */
@@ -176,6 +177,8 @@ async function openBackup(path: string, options: DownloadOptions): Promise<Opene
     const unscheduled = await listUnscheduled(location, options.environment).catch(refuse);
     const latest = chooseLatest(path, backups, unscheduled);
     options.logger?.("info", describeChoice(latest, backups));
+    const warning = describeEarlierSeries(latest, backups);
+    if (warning !== null) options.warn(warning);
     return openBackup(latest.path, options);
   };
   if (typeof location === "string") {

@@ -4,6 +4,7 @@ import { join } from "node:path";
 import {
   findFork,
   findOverlapping,
+  findUndone,
   type ListedBackup,
   parseName,
 } from "../../actors/backups/backup-names";
@@ -41,7 +42,8 @@ export function chooseLatest(
   if (newest === undefined) throw refuse("no scheduled backups");
   const conflict = findConflict(newest, backups);
   if (conflict !== null) {
-    throw refuse(`backups of different histories: the newest is ${newest.path}, but ${conflict}`);
+    const { cause } = conflict;
+    throw refuse(`backups of different histories: the newest is ${newest.path}, but ${cause}`);
   }
   const ahead = unscheduled.filter(
     ({ revision }) => revision === null || revision > newest.revision,
@@ -53,18 +55,38 @@ export function chooseLatest(
   );
 }
 
-function findConflict(newest: LocatedBackup, backups: readonly LocatedBackup[]): string | null {
-  const overlapping = findOverlapping(backups, newest.cluster);
-  if (overlapping.length > 0) {
-    return `its cluster ran at the same time as that of ${listPaths(overlapping)}`;
+/** Why the newest backup is not the only plausible one. */
+export interface Conflict {
+  readonly cause: string;
+  /** The last backup of each other history. */
+  readonly others: readonly LocatedBackup[];
+}
+
+/** `backups` are sorted newest first. Returns null if `newest` supersedes all others. */
+export function findConflict(
+  newest: LocatedBackup,
+  backups: readonly LocatedBackup[],
+): Conflict | null {
+  const others = findOverlapping(backups, newest.cluster);
+  if (others.length > 0) {
+    return { cause: `its cluster ran at the same time as that of ${listPaths(others)}`, others };
   }
   // Revisions grow across restores, unless a cluster has started empty or lost writes.
   const highest = backups.reduce((best, one) => (one.revision > best.revision ? one : best));
-  if (highest !== newest) return `${highest.path} has a higher revision`;
-  const fork = findFork(backups.filter(({ cluster }) => cluster === newest.cluster));
-  return (
-    fork && `${fork.behind.path} does not continue ${fork.ahead.path}, so one may be from a clone`
-  );
+  if (highest !== newest) {
+    return { cause: `${highest.path} has a higher revision`, others: [highest] };
+  }
+  const own = backups.filter(({ cluster }) => cluster === newest.cluster);
+  const fork = findFork(own);
+  if (fork !== null) {
+    const { ahead, behind } = fork;
+    const cause = `${behind.path} does not continue ${ahead.path}, so one may be from a clone`;
+    return { cause, others: [ahead] };
+  }
+  // The cluster reports the same loss while it runs, until the operator accepts it.
+  const undone = findUndone(own);
+  if (undone === null) return null;
+  return { cause: `its cluster has lost writes that are in ${undone.path}`, others: [undone] };
 }
 
 const listPaths = (backups: readonly { readonly path: string }[]): string =>
@@ -78,6 +100,18 @@ export function describeChoice(latest: LocatedBackup, backups: readonly LocatedB
     `${choice}: cluster ${latest.cluster} follows cluster ${earlier.cluster}, ` +
     `whose last backup is ${earlier.path}`
   );
+}
+
+/** Returns a warning if the cluster of `latest` has an earlier series. */
+export function describeEarlierSeries(
+  latest: LocatedBackup,
+  backups: readonly LocatedBackup[],
+): string | null {
+  const earlier = backups.find(
+    ({ cluster, series }) => cluster === latest.cluster && series < latest.series,
+  );
+  if (earlier === undefined) return null;
+  return `${latest.path} is from a later series, so it may lack writes of ${earlier.path}`;
 }
 
 /** Finds compressed and encrypted backups by their names. `folder` ends with a separator. */

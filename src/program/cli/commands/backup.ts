@@ -151,9 +151,10 @@ async function verify(context: Context, path: string, verifyBackup: VerifyBackup
   const listed = warnings.map((warning) => `warning: ${escapeControls(warning)}\n`).join("");
   const accounts = hasAuthentication ? ", with authentication on" : "";
   const result = { file, bytes, revision, keys, cluster_id: clusterId };
+  const listsWarnings = clusterId === null || warnings.length > 0;
   return printResult(
     context,
-    { ...result, authentication: hasAuthentication, ...(clusterId === null && { warnings }) },
+    { ...result, authentication: hasAuthentication, ...(listsWarnings && { warnings }) },
     () => `${escapeControls(file)} restores ${contents}${inEtcd}${accounts}\n${listed}`,
   );
 }
