@@ -75,8 +75,9 @@ const replyType = oneOf<InquiryReply>({
     committed: configuration,
     committedIndex: integer<LogIndex>(),
     mayVote: appended(boolean, undefined),
+    hasData: appended(boolean, undefined),
   },
-  failed: { reason: truncatedText(LONG_TEXT_MAX) },
+  failed: { reason: truncatedText(LONG_TEXT_MAX), mayVote: appended(boolean, undefined) },
 });
 
 function encode<T>(type: FieldType<T>, value: T): Uint8Array {

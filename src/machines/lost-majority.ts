@@ -14,40 +14,73 @@ import type { Member } from "../model/types";
 import { majority } from "./raft/context";
 import { relation } from "./relation";
 
+/** The advice of a node that has lost entries and does not know the state of its peers. */
+export const RECOVER_OR_RESTORE =
+  "if no majority can vote, stop all nodes and run `balsa recover` on the one with the latest " +
+  "log, or restore a backup if none has data";
+
 export type PeerReply = ListedPeer & { readonly reply: InquiryReply };
 
 export interface LostMajority {
-  /** The names of the running voters that have no usable data. */
+  /** The names of the running voters that cannot vote. */
   readonly lost: readonly string[];
-  /** The names of the other voters, or of the learners if no voter is left. */
+  /** The names of the members that are worth recovering. If there are none, a restore remains. */
   readonly survivors: readonly string[];
+  /** Whether a survivor is among `lost`, so that its recovery may need `--force`. */
+  readonly hasDamagedSurvivor: boolean;
+}
+
+/** What a member's reply says about its data. One that is slow or down counts as intact. */
+type Condition = "intact" | "unstarted" | "truncated" | "unusable" | "gone";
+
+function conditionOf(member: Member, reply: InquiryReply | undefined, of: MemberState): Condition {
+  switch (reply?.kind) {
+    case "member":
+      if (reply.mayVote === false) return reply.hasData === false ? "gone" : "truncated";
+      return reply.hasData === false ? "unstarted" : "intact";
+    case "removed":
+      return relation(of, reply.clusterId) === "same" ? "unusable" : "intact";
+    case "empty":
+      // A founder that has not started yet is empty too, but has the recorded disk.
+      return reply.diskId === member.diskId ? "unstarted" : "gone";
+    default:
+      return "intact";
+  }
 }
 
 /**
- * Checks the cluster of `member`. A voter that is slow or down never counts as lost. Returns null
- * if a member has lost entries or has another history, because the operator must then choose.
+ * Checks the cluster of `member`, whose own reply is among `replies`. Returns null if a member has
+ * another history, because the operator must then choose.
  */
 export function findLostMajority(
   member: MemberState,
   replies: readonly PeerReply[],
 ): LostMajority | null {
-  const peers = replies.flatMap(({ reply }) => (reply.kind === "member" ? [reply] : []));
+  const states = replies.flatMap(({ reply }) => (reply.kind === "member" ? [reply] : []));
   const isStranded = (one: MemberState) =>
-    !one.hasLeader && one.mayVote !== false && relation(member, one.clusterId) === "same";
-  if (![member, ...peers].every(isStranded)) return null;
-  const { learners, voters } = member.committed;
-  const lost = replies.flatMap(({ reply, ...peer }) => {
-    const voter = findNamesake(voters, peer);
-    if (voter === undefined) return [];
-    const isUnusable = reply.kind === "removed" && relation(member, reply.clusterId) === "same";
-    // A founder that has not started yet is empty too, but has the recorded disk.
-    const isWiped = reply.kind === "empty" && reply.diskId !== voter.diskId;
-    return isUnusable || isWiped ? [voter] : [];
-  });
-  const left = voters.filter((voter) => !lost.includes(voter));
-  const survivors = left.length > 0 ? left : learners;
-  if (left.length >= majority(voters.length) || survivors.length === 0) return null;
-  return { lost: namesOf(lost), survivors: namesOf(survivors) };
+    !one.hasLeader && relation(member, one.clusterId) === "same";
+  if (![member, ...states].every(isStranded)) return null;
+  const informed = states.filter(({ hasData }) => hasData !== false);
+  const [best = member] = informed.toSorted((a, b) => b.committedIndex - a.committedIndex);
+  const { learners, voters } = best.committed;
+  // A member without data knows only the founders, which may no longer be the voters.
+  if (best.hasData === false && replies.some((peer) => !findNamesake(voters, peer))) return null;
+  const select = (members: readonly Member[], ...conditions: Condition[]) =>
+    members.filter((one) => {
+      const reply = replies.find((peer) => findNamesake(members, peer) === one)?.reply;
+      return conditions.includes(conditionOf(one, reply, member));
+    });
+  const lost = select(voters, "truncated", "unusable", "gone");
+  if (voters.length - lost.length >= majority(voters.length)) return null;
+  const survivors = [
+    select(voters, "intact", "truncated"),
+    select(learners, "intact", "truncated"),
+    select(voters, "unusable"),
+  ].find((candidates) => candidates.length > 0);
+  // Founders that have never stored an entry start over by themselves.
+  if (survivors === undefined && states.every(({ mayVote }) => mayVote !== false)) return null;
+  const hasDamagedSurvivor = lost.some((voter) => survivors?.includes(voter));
+  return { lost: namesOf(lost), survivors: namesOf(survivors ?? []), hasDamagedSurvivor };
 }
 
 const namesOf = (members: readonly Member[]): readonly string[] =>
@@ -55,15 +88,19 @@ const namesOf = (members: readonly Member[]): readonly string[] =>
 
 /** `command` lacks `--yes`. Only a survivor knows its own data directory. */
 export function describeLostMajority(
-  { lost, survivors }: LostMajority,
+  { hasDamagedSurvivor, lost, survivors }: LostMajority,
   command = "balsa recover --data DIR",
 ): string {
+  const cause =
+    `no majority can vote, because the data of ${formatList(lost)} is rolled back, damaged or ` +
+    "missing: unless you can mount the current data";
+  const restore = "start all nodes with `balsa restore BACKUP` and empty directories";
+  if (survivors.length === 0) return `${cause}, ${restore}, because no node has data to recover`;
   const names = formatList(survivors);
   const node = survivors.length === 1 ? names : `whichever of ${names} has the latest log`;
-  return (
-    `no majority can vote, because the data of ${formatList(lost)} is rolled back, damaged or ` +
-    `missing: unless you can mount the current data, stop ${names}, run \`${command} --yes\` on ` +
-    `${node}, and start ${names} again; the others then rejoin, and writes that only they ` +
-    "had are lost"
-  );
+  const recovery =
+    `${cause}, stop ${names}, run \`${command} --yes\` on ${node}, and start ${names} again; ` +
+    "the others then rejoin, and writes that only they had are lost";
+  if (!hasDamagedSurvivor) return recovery;
+  return `${recovery}; damaged data needs --force, so if a backup has more, ${restore} instead`;
 }

@@ -72,12 +72,16 @@ export interface MemberState {
   readonly committedIndex: LogIndex;
   /** False while it lacks entries that it has acknowledged. Releases up to 0.4.0 omit it. */
   readonly mayVote?: boolean;
+  /** False if it has neither a log entry nor a snapshot. Releases up to 0.4.0 omit it. */
+  readonly hasData?: boolean;
 }
 
 /** Also stands for a peer that did not answer. */
 export interface InquiryFailure {
   readonly kind: "failed";
   readonly reason: string;
+  /** False if the node is known not to run as a member. Releases up to 0.4.0 omit it. */
+  readonly mayVote?: boolean | undefined;
 }
 
 /** The reply to an inquiry. A successful `enroll` is answered with the member's state. */

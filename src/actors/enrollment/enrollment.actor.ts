@@ -56,7 +56,7 @@ export interface EnrollmentOptions {
   readonly listen: Address;
   /** Founders must agree on it, and so must the member that admits this node. */
   readonly clusterToken: string;
-  readonly settings: Omit<FoundingSettings, "naming" | "plan">;
+  readonly settings: Omit<FoundingSettings, "naming" | "oppositePlan" | "plan">;
   readonly backups: BackupEvidence;
   /** Authorizes the enrollment while accounts are on. */
   readonly token: string | null;
@@ -96,10 +96,12 @@ export class Enrollment {
     const { clusterToken, diskSeed, links, naming, settings } = this.#options;
     const restores = settings.restoreFile !== null;
     const hasData = this.#findData();
-    const plan = sha256(JSON.stringify([naming.peers, clusterToken, [restores]]));
+    const planOf = (hasRestore: boolean) =>
+      sha256(JSON.stringify([naming.peers, clusterToken, [hasRestore]]));
+    const plans = { plan: planOf(restores), oppositePlan: planOf(!restores) };
     this.#machine = hostMachine(enrollmentMachine, {
       id: "enrollment",
-      input: { ...settings, naming, plan, diskSeed, hasData },
+      input: { ...settings, ...plans, naming, diskSeed, hasData },
       clock: links.clock,
       perform: (effect) => this.#perform(effect),
       watch: (snapshot, cause) => this.#observe([snapshot, cause]),

@@ -71,7 +71,7 @@ export class RivalCheck implements Module {
   /** The unlisted nodes to check, by name. */
   readonly #suspects = new Map<string, ListedPeer>();
   readonly #clustersWithLeader = new Set<ClusterId>();
-  /** The last reply of each listed peer without an open link, by name. */
+  /** The last reply of each listed peer that is being checked, by name. */
   readonly #replies = new Map<string, PeerReply>();
   #loggedAdvice: string | null = null;
   #isStopped = false;
@@ -89,10 +89,11 @@ export class RivalCheck implements Module {
   /** Explains how to continue if the cluster cannot elect a leader without a recovery. */
   recoveryAdvice(): string | null {
     const { dataDirectory = "DIR", naming, roster } = this.#options;
-    if (this.#replies.size === 0) return null;
-    const found = findLostMajority(roster.state(), [...this.#replies.values()]);
+    if (naming === null || this.#replies.size === 0) return null;
+    const own = { name: naming.name, address: naming.address, reply: roster.state() };
+    const found = findLostMajority(own.reply, [own, ...this.#replies.values()]);
     if (found === null) return null;
-    const isOnlySurvivor = found.survivors.every((name) => name === naming?.name);
+    const isOnlySurvivor = found.survivors.every((name) => name === naming.name);
     return describeLostMajority(found, isOnlySurvivor ? recoverCommand(dataDirectory) : undefined);
   }
 
@@ -141,7 +142,8 @@ export class RivalCheck implements Module {
     const { inquire, naming, view } = this.#options;
     if (inquire === undefined) return;
     const { address, name } = naming ?? this.#unnamedSelf();
-    const open = view.links().filter(({ state }) => state === "open");
+    // A link does not show whether the peer can vote.
+    const open = this.#mayLackVoters() ? [] : view.links().filter(({ state }) => state === "open");
     const listed = naming?.peers.filter((peer) => peer.name !== name) ?? [];
     for (const peer of [...listed, ...this.#suspects.values()]) {
       if (this.#pending.has(peer.name)) continue;
@@ -155,6 +157,14 @@ export class RivalCheck implements Module {
         if (this.#pending.delete(peer.name)) this.#onReply(peer, reply);
       });
     }
+  }
+
+  /** Whether there is no leader, and some node is known to have lost data. */
+  #mayLackVoters(): boolean {
+    const { hasLeader, mayVote } = this.#options.roster.state();
+    const replies = [...this.#replies.values()];
+    const isWaiting = ({ reply }: PeerReply) => reply.kind === "empty" || reply.kind === "removed";
+    return !hasLeader && (mayVote === false || replies.some(isWaiting));
   }
 
   #unnamedSelf(): ListedPeer {

@@ -132,6 +132,7 @@ export class Roster implements Module {
       committed: { ...configuration, removed: [] },
       committedIndex: index,
       mayVote: host.context.lostEntries === null,
+      hasData: host.context.log.lastIndex > 0,
     };
   }
 

@@ -1,4 +1,5 @@
 /** Explains why a node has no leader, for logs, `GET /v1/why` and request errors. */
+import { RECOVER_OR_RESTORE } from "../../machines/lost-majority";
 import { isParticipating, mayVote } from "../../machines/raft/context";
 import type { RaftContext } from "../../machines/raft/types";
 import type { RaftHost } from "../raft/raft-host";
@@ -25,13 +26,10 @@ export function explainNoLeader(node: LeaderlessNode): string {
   const quorum = quorumAmong(peers, context);
   if (quorum.reachable < quorum.needed) return missingQuorumMessage(peers, quorum, uptimeMs);
   if (context.lostEntries !== null) {
-    const advice =
-      quorum.voters === 1
-        ? "; no other voter has them, so restore a backup, or stop it and run `balsa recover`"
-        : "; if no majority can vote, stop all nodes and run `balsa recover` on one";
+    const advice = adviseOnLostEntries(quorum.voters, context.log.lastIndex > 0);
     return (
       "this node has no contact with one and cannot vote: its log ends before index " +
-      `${context.lostEntries.upTo}, up to which it may have acknowledged entries${advice}`
+      `${context.lostEntries.upTo}, up to which it may have acknowledged entries; ${advice}`
     );
   }
   if (!isParticipating(context)) return "this node has no contact with one and is not a voter yet";
@@ -48,6 +46,13 @@ export function explainNoLeader(node: LeaderlessNode): string {
     .filter(({ healthy, voter }) => voter && !healthy)
     .map((peer) => unreachableMessage(peer, uptimeMs));
   return [`${activity}: ${votes}`, ...missing].join("; ");
+}
+
+/** `balsa recover` refuses a node that has no entries left. */
+function adviseOnLostEntries(voters: number, hasData: boolean): string {
+  if (voters > 1) return RECOVER_OR_RESTORE;
+  const restore = "no other voter has them, so restore a backup";
+  return hasData ? `${restore}, or stop it and run \`balsa recover\`` : restore;
 }
 
 /** Explains why the running node knows no leader. */

@@ -1,5 +1,6 @@
 /** Logs what recovery found in the data directory at startup. */
 
+import { RECOVER_OR_RESTORE } from "../../machines/lost-majority";
 import type { Identity, Recovered } from "../../store/ports";
 import type { Logger } from "../runtime/logger";
 
@@ -25,8 +26,7 @@ export function logStartup(logger: Logger, identity: Identity, recovered: Recove
   if (trimmed !== null) logger("warn", trimmed);
   if (lostUpTo !== null) {
     const message = "the log lacks acknowledged entries; this node cannot vote until it catches up";
-    const next = "if no majority can vote, stop all nodes and run `balsa recover` on one";
-    logger("warn", message, { upTo: lostUpTo, next });
+    logger("warn", message, { upTo: lostUpTo, next: RECOVER_OR_RESTORE });
   }
   logger("info", "starting", {
     cluster: identity.clusterId,

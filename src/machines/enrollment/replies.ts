@@ -4,11 +4,14 @@ import { findObjection } from "./founding";
 import type { Applicant } from "./survey";
 import { describeWait } from "./wait-reasons";
 
+/** Prevents founding like a missing reply, but shows `balsa recover` that no voter runs here. */
+const refusal = (reason: string): InquiryReply => ({ kind: "failed", reason, mayVote: false });
+
 /** The state of the node's disk, regardless of any objection. */
 export function stateOf(applicant: Applicant): InquiryReply {
   const { backup, damage, diskId, formerCluster, naming, plan, pledge } = applicant;
   const { name } = naming;
-  if (damage?.clusterId === null) return { kind: "failed", reason: "its data is damaged" };
+  if (damage?.clusterId === null) return refusal("its data is damaged");
   return formerCluster === null
     ? { kind: "empty", name, diskId, plan, pledge, backup: backup ?? undefined }
     : { kind: "removed", name, diskId, clusterId: formerCluster };
@@ -18,5 +21,5 @@ export function stateOf(applicant: Applicant): InquiryReply {
 export function replyToInquiry(applicant: Applicant): InquiryReply {
   const objection = findObjection(applicant);
   if (objection === null) return stateOf(applicant);
-  return { kind: "failed", reason: describeWait(objection, applicant) };
+  return refusal(describeWait(objection, applicant));
 }

@@ -49,6 +49,8 @@ export interface FoundingSettings {
   readonly naming: Naming;
   /** A hash of the flags that all founders must share. */
   readonly plan: string;
+  /** The plan of a peer that differs only in whether it has `--restore`. */
+  readonly oppositePlan: string;
   /** The only cluster to which the node may belong, or null for any. */
   readonly pinnedCluster: ClusterId | null;
   /** Whether the operator has run `balsa restore`, which joining a cluster would ignore. */
@@ -63,6 +65,8 @@ export interface LatestBackup {
   readonly kind: "found";
   /** What to pass to `--restore`. */
   readonly location: string;
+  /** The last backups of other histories, which the operator may prefer. */
+  readonly alternatives: readonly string[];
   readonly cluster: string;
   /** The other clusters that stored backups there at the same time. */
   readonly overlapping: readonly string[];

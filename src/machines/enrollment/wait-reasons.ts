@@ -1,4 +1,5 @@
 /** The reasons why a node waits to become a member, and their wording. */
+import { formatList } from "../../base/wording";
 import type { BackupOffer } from "../../model/enrollment";
 import type { Member } from "../../model/types";
 import { describeLostMajority, type LostMajority } from "../lost-majority";
@@ -71,17 +72,21 @@ const WORDING: {
   unlistable: (_, { cause }) =>
     `--backup-to cannot be listed, so it may have backups of an earlier cluster (${cause}): ` +
     "fix it, or found the cluster without --backup-to",
-  earlier_cluster: ({ restoreFile }, { latest }) => {
+  earlier_cluster: (applicant, { latest }) => {
+    const { restoreFile } = applicant;
     const consent = consentTo(latest);
     const restore = `--restore ${latest.location}${latest.wasRestored ? ` ${consent}` : ""}`;
     const action = restoreFile === null ? "found an empty cluster" : `restore ${restoreFile}`;
+    const others = latest.alternatives.map(
+      (path) => `or restore another history with --restore ${path} ${consent}, `,
+    );
     return (
-      `${describeLoss(latest)}, or restore that backup with ${restore}, ` +
-      `or ${action} on purpose with ${consent}`
+      `${describeLoss(latest, applicant)}, or restore that backup with ${restore}, ` +
+      `${others.join("")}or ${action} on purpose with ${consent}`
     );
   },
-  restore_unconfirmed: (_, { latest }) =>
-    `${describeLoss(latest)}, or confirm the restore with ${consentTo(latest)}, ` +
+  restore_unconfirmed: (applicant, { latest }) =>
+    `${describeLoss(latest, applicant)}, or confirm the restore with ${consentTo(latest)}, ` +
     "because --restore may be left over from the restore that created that cluster",
   not_all_empty: (applicant) =>
     "a new cluster is founded only when all peers answer that they are " +
@@ -97,7 +102,7 @@ const WORDING: {
 const AWAIT_MAJORITY =
   "the cluster has no leader, and a majority of its voters must agree to admit this node; " +
   "check that they run and that their volumes are mounted; " +
-  "if they are lost for good, run `balsa recover` on a survivor";
+  "if they are lost for good, run `balsa recover` on a survivor, or restore a backup";
 const SHARE_BACKUP = "copy the one that you want to every node, and restore that file";
 
 export const WAIT_REASONS: readonly string[] = Object.keys(WORDING);
@@ -123,10 +128,14 @@ const describeLastResort = ({ isOutdated, lastResort }: Damage): string =>
 export const describeLatest = (latest: Pick<LatestBackup, "cluster" | "takenAt">): string =>
   `--backup-to has a backup of cluster ${latest.cluster} from ${latest.takenAt}`;
 
-function describeLoss(latest: LatestBackup): string {
+function describeLoss(latest: LatestBackup, applicant: Applicant): string {
   const others = latest.overlapping.map((id) => `cluster ${id} ran at the same time`);
   const evidence = describeLatest(latest) + inParentheses(others);
-  return `${evidence}, but no reachable peer has data: mount the volumes`;
+  const unknown = othersIn(applicant)
+    .filter(({ reply }) => reply.kind === "failed" && reply.mayVote !== false)
+    .map(({ name }) => name);
+  const start = unknown.length === 0 ? "" : `start ${formatList(unknown)}, which may have it, or `;
+  return `${evidence}, but no reachable peer has data: ${start}mount the volumes`;
 }
 
 const consentTo = ({ cluster, overlapping }: LatestBackup): string =>
@@ -147,7 +156,7 @@ function describeOffer(name: string, backup: BackupOffer | null): string {
   return `${name} has ${backup.path} with checksum ${backup.checksum.toString(16)}`;
 }
 
-function describeAnswer({ address, name, reply }: Answer, { plan }: Applicant): readonly string[] {
+function describeAnswer({ address, name, reply }: Answer, applicant: Applicant): readonly string[] {
   switch (reply.kind) {
     case "failed":
       return [`${name} at ${address}: ${reply.reason}`];
@@ -157,6 +166,14 @@ function describeAnswer({ address, name, reply }: Answer, { plan }: Applicant): 
       return [`${name} has data of cluster ${reply.clusterId}`];
     case "empty":
       if (reply.name !== name) return [`${reply.name} answers at ${address}, instead of ${name}`];
-      return reply.plan === plan ? [] : [`${name} has other --peers, --cluster-token or --restore`];
+      return reply.plan === applicant.plan
+        ? []
+        : [`${name} ${describePlan(reply.plan, applicant)}`];
   }
+}
+
+/** A plan is a hash, so it does not reveal whether the peer list or the token differs. */
+function describePlan(plan: string, { oppositePlan, restoreFile }: Applicant): string {
+  if (plan !== oppositePlan) return "has other --peers or another --cluster-token";
+  return restoreFile === null ? "has --restore, unlike this node" : "lacks --restore";
 }

@@ -14,6 +14,7 @@ import { type BackupConfig, readLocation } from "../config/backup-config";
 import type { Config, NamedConfig } from "../config/config";
 import type { Environment } from "../config/flags";
 import { type LocatedBackup, listBackups } from "../recovery/backups";
+import { findConflict } from "../recovery/latest-backup";
 
 /** How long the result of a listing is used, and how long a listing may take. */
 export const RECHECK_MS = 5_000;
@@ -75,8 +76,14 @@ async function findLatest(
   const { cluster, lastIndex, path } = latest;
   // A restore raises the log index. A cluster that gets that far by itself is treated the same.
   const wasRestored = lastIndex >= RESTORE_STEP;
-  const location = latest === newest ? formatLocation(backups) : path;
-  const found = { kind: "found", ...identify(latest), location, overlapping, wasRestored } as const;
+  // A restore refuses a location with several histories, so the advice names their files.
+  const conflict = findConflict(newest, all);
+  const location = conflict === null ? formatLocation(backups) : path;
+  const alternatives = [newest, ...(conflict?.others ?? [])]
+    .filter((one) => one !== latest)
+    .map((one) => one.path);
+  const choices = { location, alternatives, overlapping };
+  const found = { kind: "found", ...identify(latest), ...choices, wasRestored } as const;
   if (await isUpToDate(restoreFile, latest, environment)) {
     const isLocation = await namesLocation(restoreFile);
     return { ...found, restores: isLocation ? "latest_at_location" : "latest_file" };

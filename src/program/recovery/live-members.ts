@@ -77,7 +77,9 @@ export async function checkLiveMembers(
       : `${others} are a majority, so no recovery is needed: start this node, or replace it`;
   }
   const unknown = replies.flatMap(({ member, reply }) =>
-    reply?.kind === "failed" && votes(member) ? { member, reason: reply.reason } : [],
+    reply?.kind === "failed" && reply.mayVote !== false && votes(member)
+      ? { member, reason: reply.reason }
+      : [],
   );
   if (!isMajority([...voters, ...unknown.map(({ member }) => member)])) return null;
   const details = unknown.map(({ member, reason }) => `${label(member)} (${reason})`);

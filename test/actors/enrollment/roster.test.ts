@@ -25,7 +25,11 @@ function leading(names: (string | undefined)[], { isNamed = true } = {}) {
     host: {
       configuration,
       isServing: true,
-      context: { commitIndex: 0, configurations: [{ index: 0, configuration }] },
+      context: {
+        log: { lastIndex: 0 },
+        commitIndex: 0,
+        configurations: [{ index: 0, configuration }],
+      },
     },
     projection: { level: NAMES_LEVEL, isRestoring: false },
   };

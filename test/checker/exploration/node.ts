@@ -195,6 +195,7 @@ export const listingOf = (cluster: string): Listing => ({
   cluster,
   overlapping: [],
   takenAt: "",
+  alternatives: [],
   wasRestored: false,
   restores: "other",
 });

@@ -38,6 +38,7 @@ const APPLICANT = {
   pinnedCluster: null,
   naming: { name: "a", address: "a:1" },
   plan: "p",
+  oppositePlan: "opposite",
   diskId: "a",
   pledge: null,
   restoreFile: null,
@@ -74,9 +75,10 @@ test.each([
   [`${NOT_ALL_EMPTY} (b has data of cluster x)`, [empty(), removed]],
   [`${NOT_ALL_EMPTY} (z answers at b:1, instead of b)`, [empty(), empty({ name: "z" })]],
   [
-    `${NOT_ALL_EMPTY} (b has other --peers, --cluster-token or --restore)`,
+    `${NOT_ALL_EMPTY} (b has other --peers or another --cluster-token)`,
     [empty(), empty({ plan: "q" })],
   ],
+  [`${NOT_ALL_EMPTY} (b has --restore, unlike this node)`, [empty(), empty({ plan: "opposite" })]],
   ["another process answers at a:1, the address of a in --peers", [member(), member()]],
   ["ask c to replace 1", [empty(), member(), member({ committedIndex: 2 })]],
   [
@@ -108,7 +110,8 @@ test.each([
   [
     "the cluster has no leader, and a majority of its voters must agree to admit this node; " +
       "check that they run and that their volumes are mounted; " +
-      "if they are lost for good, run `balsa recover` on a survivor (b is a member of cluster x)",
+      "if they are lost for good, run `balsa recover` on a survivor, or restore a backup " +
+      "(b is a member of cluster x)",
     [empty(), member({ hasLeader: false })],
   ],
 ])("an empty node concludes: %s", (conclusion, replies) => {

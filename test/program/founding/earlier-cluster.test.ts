@@ -3,6 +3,7 @@ import { afterAll, expect, test } from "bun:test";
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
+import { decodeInquiryReply, encodeInquiryReply } from "../../../src/codec/inquiries";
 import { replyToInquiry } from "../../../src/machines/enrollment/replies";
 import { readInvocation } from "../../../src/program/config/config";
 import { createLister, warnOfEarlierCluster } from "../../../src/program/founding/earlier-cluster";
@@ -71,13 +72,17 @@ test.each([
 test("giving up one of two overlapping clusters does not give up the other", async () => {
   const shared = join(folder, "shared");
   mkdirSync(shared);
-  const [, ofOther] = [LAST, FIRST, LAST].map((cluster, at) => {
+  const [, ofOther, ofNewest] = [LAST, FIRST, LAST].map((cluster, at) => {
     const name = `balsa-${cluster}-01-00000${at}-2020010${at + 1}T000000Z-r${at}-i${at}.backup`;
     writeFileSync(join(shared, name), "");
     return join(shared, name);
   });
   const objectionAfter = (...args: string[]) =>
     nodeWith("--backup-to", shared, "--new-cluster-after", ...args).objection();
+  const unprompted = await nodeWith("--backup-to", shared).objection();
+  expect(unprompted).toContain(`that backup with --restore ${ofNewest}, or restore another`);
+  expect(unprompted).toContain(`--restore ${ofOther} --new-cluster-after ${FIRST},${LAST},`);
+  expect(await objectionAfter(`${FIRST},${LAST}`, "--restore", ofOther)).toBeNull();
   const objection = await objectionAfter(LAST);
   expect(objection).toContain(`restore that backup with --restore ${ofOther},`);
   expect(objection).toEndWith(`--new-cluster-after ${LAST},${FIRST}`);
@@ -147,6 +152,20 @@ test("a listing without a response is an objection after 10 s", async () => {
   const pending = objection();
   clock.advance(10_000);
   expect(await pending).toContain("no response");
+});
+
+test("an objection names the peers that may still have data", async () => {
+  const { config } = readInvocation(["--backup-to", store, "--name", "a"], {});
+  const listing = await createLister(config, { clock: new FakeClock(), environment: {} })();
+  const survey = [
+    { name: "b", reply: { kind: "failed", mayVote: false } },
+    { name: "c", reply: { kind: "failed" } },
+  ];
+  const reply = replyToInquiry({ ...config, formerCluster: null, listing, survey });
+  expect(decodeInquiryReply(encodeInquiryReply(reply))).toMatchObject({
+    reason: expect.stringContaining("has data: start c, which may have it, or mount"),
+    mayVote: false,
+  });
 });
 
 test("a pinned node never founds a cluster", async () => {

@@ -12,6 +12,7 @@ const member = (nodeId: number, change = {}) => ({
   ...change,
 });
 const SILENT = { kind: "failed", reason: "no answer" };
+const REFUSING = { kind: "failed", reason: "--backup-to has a backup", mayVote: false };
 const check = (replies, mayVote = true) =>
   checkLiveMembers(
     { self: voters[0], mayVote, clusterId: "one", configuration },
@@ -37,6 +38,7 @@ test.each([
   ["a minority", { b: member(2) }],
   ["a silent minority", { b: SILENT }],
   ["empty", { b: { kind: "empty" }, c: { kind: "empty" } }],
+  ["refusing to found a cluster", { b: REFUSING, c: REFUSING }],
   ["on other disks", { b: member(2), c: member(3, { diskId: "new" }) }],
   ["unable to vote", { b: member(2), c: member(3, { mayVote: false }) }],
   ["other members", { b: member(2), c: member(7) }],
