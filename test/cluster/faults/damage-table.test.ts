@@ -117,7 +117,8 @@ async function follow(advice: string, survivor: string): Promise<string> {
       nodes.startWith(name, ["--name", name, "--peers", nodes.peersOf(ALL)], args);
     return advice;
   }
-  const args = command.includes("--data") ? command : [...command, "--data", pathOf(survivor)];
+  const hasPath = command.includes("--data") && !command.includes("DIR");
+  const args = hasPath ? command : ["recover", "--data", pathOf(survivor)];
   const preview = await balsa([], args);
   const flags = /add (.+) to recover/.exec(preview.out)?.[1]?.split(" ");
   if (flags === undefined) {
@@ -132,7 +133,7 @@ async function follow(advice: string, survivor: string): Promise<string> {
 
 /** Follows the advice of node a. While c is intact, a must not recommend itself. */
 async function repair(victims: string): Promise<string> {
-  const wanted = victims === ALL ? /`balsa (recover|restore)/ : /`balsa recover`/;
+  const wanted = victims === ALL ? /`balsa (recover|restore)/ : /`balsa recover(`|.* on c,)/;
   const findAdvice = () =>
     nodes
       .node("a")
