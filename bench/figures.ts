@@ -94,6 +94,12 @@ export const TABLES: readonly Table[] = [
     rows: [
       ...usualRows(USUAL),
       ...rows(CONCURRENT, ["perSecond"], { ...GATHERED, Balsa: "balsa" }, ", etcd batched by hand"),
+      ...rows(
+        SINGLE,
+        ["perSecond"],
+        { ...ON_ETCD, etcd: "etcd at its leader" },
+        ", etcd at its leader",
+      ),
     ],
     featured: ["sets, 64 callers: per second"],
     headlines: [
@@ -147,8 +153,14 @@ export const TABLES: readonly Table[] = [
 ];
 
 const AGAINST_BASE: Columns = { Balsa: "balsa", base: "base" };
+const CONTROL: Columns = { Balsa: "control", base: "base" };
 /** The rows of `--against`. */
-export const REVISION_ROWS = [...usualRows(AGAINST_BASE), ...arrivalRows(AGAINST_BASE)];
+export const REVISION_ROWS = [
+  ...usualRows(AGAINST_BASE),
+  ...arrivalRows(AGAINST_BASE),
+  ...rows([...SINGLE, ...CONCURRENT], ["perSecond"], CONTROL, ", control"),
+  ...rows(ARRIVALS, ["p50Ms"], CONTROL, ", control"),
+];
 
 export const headlineRows = ({ headlines, rows }: Table): readonly Row[] =>
   rows.filter(({ label }) => headlines.includes(label));

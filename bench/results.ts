@@ -5,7 +5,7 @@ export type ScenarioName = (typeof SCENARIO_NAMES)[number];
 
 /**
  * A product, together with the client that calls it. A product's plain name stands for its usual
- * client. `base` is the other commit of `--against`.
+ * client. `base` is the other commit of `--against`, and `control` is a second copy of it.
  */
 export type SystemName =
   | "balsa"
@@ -14,7 +14,9 @@ export type SystemName =
   | "etcd3 on balsa"
   | "gathered on balsa"
   | "gathered on etcd"
-  | "base";
+  | "etcd at its leader"
+  | "base"
+  | "control";
 
 /** The unit of each metric. CPU times are per operation. */
 export const UNITS = {

@@ -24,15 +24,17 @@ const SETS: Calls = { call: "set", keys: 10_000, valueBytes: VALUE_BYTES };
 const GETS: Calls = { ...SETS, call: "get" };
 const LARGE_SETS: Calls = { call: "set", keys: 1_000, valueBytes: 10 * 1024 };
 
-const USUAL: readonly SystemName[] = ["balsa", "base", "etcd", "redis"];
+const USUAL: readonly SystemName[] = ["balsa", "base", "control", "etcd", "redis"];
 const UNBATCHED: readonly SystemName[] = [...USUAL, "etcd3 on balsa"];
 const ALL: readonly SystemName[] = [...UNBATCHED, "gathered on balsa", "gathered on etcd"];
+
+const SINGLE: readonly SystemName[] = [...UNBATCHED, "etcd at its leader"];
 
 const CLOSED_LOOPS: readonly CallLoad[] = [
   { ...SETS, name: "sets, 64 callers", callers: 64, systems: ALL },
   { ...GETS, name: "gets, 64 callers", callers: 64, systems: ALL },
-  { ...SETS, name: "sets, 1 caller", callers: 1, systems: UNBATCHED },
-  { ...GETS, name: "gets, 1 caller", callers: 1, systems: UNBATCHED },
+  { ...SETS, name: "sets, 1 caller", callers: 1, systems: SINGLE },
+  { ...GETS, name: "gets, 1 caller", callers: 1, systems: SINGLE },
 ];
 const OPEN_LOOPS: readonly CallLoad[] = [
   { ...SETS, name: "200 sets per second", perSecond: 200, systems: USUAL },
@@ -60,6 +62,7 @@ const WARM_UP_CALLS = 30_000;
 const FAST: readonly SystemName[] = [
   "balsa",
   "base",
+  "control",
   "redis",
   "gathered on balsa",
   "gathered on etcd",
@@ -104,23 +107,32 @@ export async function measureCalls(lab: Lab): Promise<void> {
   const urls = nodes.map(({ url }) => url);
   const onBalsa = nodes.map(({ etcdUrl }) => etcdUrl);
   const onEtcd = (await etcd.withLeaderAt(lab.pass)).map(({ url }) => url);
+  const onEtcdLeader = (await etcd.withLeaderAt(0)).slice(0, 1).map(({ url }) => url);
   const callers = [
     startCaller(lab, "balsa", balsa, { library: "balsa", root: projectRoot, urls }),
     startCaller(lab, "gathered on etcd", etcd, { library: "etcd3, gathered", urls: onEtcd }),
     startCaller(lab, "gathered on balsa", balsa, { library: "etcd3, gathered", urls: onBalsa }),
     startCaller(lab, "etcd", etcd, { library: "etcd3", urls: onEtcd }),
+    startCaller(lab, "etcd at its leader", etcd, { library: "etcd3", urls: onEtcdLeader }),
     startCaller(lab, "etcd3 on balsa", balsa, { library: "etcd3", urls: onBalsa }),
     startCaller(lab, "redis", redis, { library: "redis", urls: [redis.url] }),
   ];
   await compare(lab, callers);
 }
 
-/** Compares this tree with the checkout in `baseRoot`. Each has its own client and server. */
+/**
+ * Compares this tree with the checkout in `baseRoot`. Each has its own client and server. A second
+ * copy of the base shows how much identical systems differ.
+ */
 export async function measureCallsAgainst(lab: Lab, baseRoot: string): Promise<void> {
   const start = async (name: SystemName, root: string): Promise<Caller> => {
     const cluster = await lab.start((folder) => balsaCluster(folder, { root }));
     const urls = (await cluster.withLeaderAt(lab.pass)).map(({ url }) => url);
     return startCaller(lab, name, cluster, { library: "balsa", root, urls });
   };
-  await compare(lab, [await start("balsa", projectRoot), await start("base", baseRoot)]);
+  await compare(lab, [
+    await start("balsa", projectRoot),
+    await start("base", baseRoot),
+    await start("control", baseRoot),
+  ]);
 }

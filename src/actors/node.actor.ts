@@ -126,6 +126,7 @@ export class NodeActor {
   handOver(): Promise<void> {
     this.handle.status.leaving = true;
     this.parts.watches.stop();
+    this.parts.streams.stop();
     const { clock, limits } = this.#options;
     if (this.parts.host.role !== "Leader") return Promise.resolve();
     // The other nodes may be stopping too, and then this node stops without being the leader.
@@ -155,6 +156,7 @@ export class NodeActor {
     if (this.handle.status.stopping) return;
     this.handle.status.leaving = true;
     this.handle.status.stopping = true;
+    this.parts.streams.stop();
     for (const module of this.parts.modules.toReversed()) module.stop?.();
     await this.#options.transport.stop();
     await new Promise<void>((resolve) => this.#options.log.close(resolve));

@@ -4,12 +4,14 @@ import type { RequestLimits } from "./request-limits";
 export interface Announcement extends RequestLimits {
   /** The cluster's level, as far as the node has applied the log. */
   readonly level: number;
+  /** Whether the node serves `POST /v1/batch?stream=true`. */
+  readonly hasBatchStream: boolean;
 }
 
 /** Returns the value of the header. The limits have the names of their flags. */
 export const formatAnnouncement = (level: number, limits: RequestLimits): string =>
   `level=${level}, max-txn-ops=${limits.txnOperationsMax}, ` +
-  `max-request-bytes=${limits.requestBytesMax}`;
+  `max-request-bytes=${limits.requestBytesMax}, batch-stream=1`;
 
 /** Returns null for a malformed header. Ignores the members that later releases add. */
 export function parseAnnouncement(header: string): Announcement | null {
@@ -18,5 +20,6 @@ export function parseAnnouncement(header: string): Announcement | null {
   const txnOperationsMax = read("max-txn-ops");
   const requestBytesMax = read("max-request-bytes");
   const isValid = level >= 0 && txnOperationsMax > 0 && requestBytesMax > 0;
-  return isValid ? { level, requestBytesMax, txnOperationsMax } : null;
+  const hasBatchStream = read("batch-stream") === 1;
+  return isValid ? { hasBatchStream, level, requestBytesMax, txnOperationsMax } : null;
 }

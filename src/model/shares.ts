@@ -92,6 +92,7 @@ export const BUDGETS = {
   downloads: { noun: "backup downloads", unit: "bytes" },
   etcd_snapshots: { noun: "etcd snapshots", unit: "count" },
   inspection_streams: { noun: "inspection streams", unit: "count" },
+  batch_streams: { noun: "batch streams", unit: "count" },
 } as const;
 export type BudgetName = keyof typeof BUDGETS;
 

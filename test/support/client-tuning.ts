@@ -12,6 +12,16 @@ export function shareAllStreams(client: Client): Client {
   return client;
 }
 
+/** Lets the client open a batch stream as soon as a node has announced it. */
+export function streamEarly(client: Client): Client {
+  const { streams } = Reflect.get(sharedOf(client).calls, "senders").batches.current;
+  if (streams) streams.requestsBeforeOpening = 0;
+  return client;
+}
+
+export const isStreaming = (client: Client): boolean =>
+  sharedOf(client).calls.supportOf().batchStream.state === "works";
+
 /** Changes when the client opens and leaves sessions. */
 export function tuneSessions(
   client: Client,

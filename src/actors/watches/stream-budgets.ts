@@ -1,6 +1,6 @@
 /** The budgets of the streams that front ends keep open: their number, and their unread events. */
-import { RequestError } from "../../model/errors";
-import { INSPECTION_STREAMS_MAX, WATCH_STREAMS_MAX } from "../../model/limits";
+import { RequestError, shuttingDown } from "../../model/errors";
+import { BATCH_STREAMS_MAX, INSPECTION_STREAMS_MAX, WATCH_STREAMS_MAX } from "../../model/limits";
 import type { Abort, BudgetUsage, Holder, Release } from "../../model/shares";
 import { Budget, type Hold } from "../requests/budget";
 import type { Clock } from "../runtime/clock";
@@ -12,24 +12,37 @@ export const defaultStreamLimits = {
 };
 export type StreamLimits = Readonly<typeof defaultStreamLimits>;
 
+export type StreamKind = "watch" | "inspection" | "batch";
+
 export class StreamBudgets {
-  readonly #slots: Readonly<Record<"watch" | "inspection", Budget>>;
+  readonly #slots: Readonly<Record<StreamKind, Budget>>;
+  readonly #batchAborts = new Set<Abort>();
   readonly #buffers: Budget;
 
   constructor(clock: Clock, limits: StreamLimits) {
     this.#slots = {
       watch: new Budget("watch_streams", limits.watchStreamsMax, clock),
       inspection: new Budget("inspection_streams", INSPECTION_STREAMS_MAX, clock),
+      batch: new Budget("batch_streams", BATCH_STREAMS_MAX, clock),
     };
     this.#buffers = new Budget("watch_buffers", limits.watchBufferBytesMax, clock);
   }
 
   /** Counts a stream, or throws `overloaded`. `abort` must end it if another caller needs it. */
-  open(kind: "watch" | "inspection", holder: Holder, abort: Abort): Release {
+  open(kind: StreamKind, holder: Holder, abort: Abort): Release {
     const budget = this.#slots[kind];
     const hold = budget.claim(holder, 1, abort);
     if (hold instanceof RequestError) throw hold;
-    return () => budget.release(hold);
+    if (kind === "batch") this.#batchAborts.add(abort);
+    return () => {
+      this.#batchAborts.delete(abort);
+      budget.release(hold);
+    };
+  }
+
+  /** Ends the batch streams, which would delay a shutdown. The other kinds end with their source. */
+  stop(): void {
+    for (const abort of this.#batchAborts) abort(shuttingDown());
   }
 
   /**
@@ -47,6 +60,7 @@ export class StreamBudgets {
   }
 
   usage(): readonly BudgetUsage[] {
-    return [this.#slots.watch, this.#buffers, this.#slots.inspection].map((one) => one.usage());
+    const { batch, inspection, watch } = this.#slots;
+    return [watch, this.#buffers, inspection, batch].map((budget) => budget.usage());
   }
 }

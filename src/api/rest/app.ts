@@ -7,6 +7,7 @@ import type { Address } from "../../model/types";
 import type { Credentials, Service } from "../service/service";
 import { accessRoutes } from "./accounts/routes";
 import { batchRoutes } from "./batch/routes";
+import type { RequestRules } from "./batch/stream";
 import { clusterRoutes } from "./cluster/routes";
 import { storageRoutes } from "./cluster/storage-routes";
 import { leaseRoutes } from "./coordination/lease-routes";
@@ -129,6 +130,27 @@ export function createApi(service: Service, options: ApiOptions) {
       (error) => refuse(context, request, error),
     );
 
+  const assertServing = (request: Request): void => {
+    if (node.status.stopping && urlPath(request.url) !== "/livez") throw shuttingDown();
+    assertCluster(request.headers, node);
+  };
+  const authenticate = (request: Request, sent: Credentials) => {
+    const wasAccessConfigured = node.access.index > 0;
+    return wasAccessConfigured && !isPublicRequest(request) ? service.authenticate(sent) : sent;
+  };
+  const batchRules: RequestRules = {
+    admission(request) {
+      const sent = new RequestCredentials(request, certificateName, remoteAddress);
+      return () => {
+        assertServing(request);
+        return authenticate(request, sent);
+      };
+    },
+    refuse: toRefusal,
+    count: (status, startedAtMs) =>
+      metrics.observe("POST", "/v1/batch", status, (clock.nowMs() - startedAtMs) / 1_000),
+  };
+
   const elysia = new Elysia({ normalize: false, strictPath: true });
   const app = elysia
     .decorate(requestState)
@@ -137,15 +159,12 @@ export function createApi(service: Service, options: ApiOptions) {
         const { request } = context;
         context.startedAtMs = clock.nowMs();
         context.origin = origins.admit(request);
-        if (node.status.stopping && urlPath(request.url) !== "/livez") throw shuttingDown();
-        assertCluster(request.headers, node);
+        assertServing(request);
         // Bun's server replaces invalid UTF-8 in a URL, so check only its requests.
         if (elysia.server !== null) assertUtf8Url(request.url);
         assertUnambiguousQuery(request.url);
         const sent = new RequestCredentials(request, certificateName, remoteAddress);
-        const wasAccessConfigured = node.access.index > 0;
-        const needsAuthentication = wasAccessConfigured && !isPublicRequest(request);
-        const credentials = needsAuthentication ? service.authenticate(sent) : sent;
+        const credentials = authenticate(request, sent);
         if (credentials instanceof Promise) {
           const { origin, startedAtMs } = context;
           return resume({ method: request.method, origin, startedAtMs }, request, credentials);
@@ -180,7 +199,7 @@ export function createApi(service: Service, options: ApiOptions) {
     .use(kvRoutes(keys))
     .use(txnRoutes(keys))
     .use(sessionRoutes(service, replies))
-    .use(batchRoutes(service, replies, toRefusal))
+    .use(batchRoutes(service, replies, batchRules))
     .use(historyRoutes(keys))
     .use(leaseRoutes(service, replies))
     .use(lockRoutes({ service, keepOpen, replies, streams }))

@@ -2,6 +2,7 @@
 
 import type { NodeHandle } from "../../actors/node-handle";
 import type { Clock } from "../../actors/runtime/clock";
+import type { StreamKind } from "../../actors/watches/stream-budgets";
 import { crashIfAssertionFailed } from "../../base/assert";
 import type { Metric } from "../../base/metric";
 import { invalidRequest, RequestError, type RequestErrorCode, timedOut } from "../../model/errors";
@@ -213,7 +214,7 @@ export class Service {
   }
 
   /** Counts a stream against the caller's share, or throws `overloaded`. See `StreamBudgets`. */
-  openStream(credentials: Credentials, kind: "watch" | "inspection", abort: Abort): Release {
+  openStream(credentials: Credentials, kind: StreamKind, abort: Abort): Release {
     return this.#environment.node.streams.open(kind, this.#callerOf(credentials).holder, abort);
   }
 

@@ -4,14 +4,17 @@
  * been sent alone.
  */
 import type { AttemptResult, Attempts } from "../http/attempts";
-import { BATCH_LENGTH_MAX, BATCH_OPERATIONS_MAX } from "../model/limits";
+import { BATCH_LENGTH_MAX, BATCH_OPERATIONS_MAX, BATCHED_LENGTH_MAX } from "../model/limits";
 import {
   AttemptQueue,
   type Lane,
   type QueuedAttempt,
   type UnplannedAttempt,
 } from "./attempt-queue";
-import { type BatchEntry, BatchRequest, type PendingAttempt } from "./batch-request";
+import { BatchRequest } from "./batch-request";
+import type { BatchStream } from "./batch-stream";
+import type { BatchStreams } from "./batch-streams";
+import type { BatchEntry, PendingAttempt } from "./pending-batch";
 
 /** The characters that a line needs for its braces and its timeout. */
 const LINE_OVERHEAD = 24;
@@ -24,6 +27,8 @@ interface QueuedEntry extends BatchEntry {
   readonly queued: QueuedAttempt;
 }
 
+type QueuedEntries = readonly [QueuedEntry, ...QueuedEntry[]];
+
 export class Batches {
   private readonly queue: AttemptQueue;
   private readsSentAtMs = Number.NEGATIVE_INFINITY;
@@ -32,6 +37,7 @@ export class Batches {
     private readonly attempts: Attempts,
     /** If false, each call has a request of its own. */
     private readonly isBatching: boolean,
+    private readonly streams: BatchStreams | null = null,
   ) {
     this.queue = new AttemptQueue(attempts.runtime, (lane) => this.sendNext(lane));
   }
@@ -60,6 +66,7 @@ export class Batches {
     const operationsMax = this.operationsMaxOf(lane);
     let length = 0;
     let takesMore = false;
+    let stream: BatchStream | null = null;
     for (let queued = queue.peek(lane); queued !== undefined; queued = queue.peek(lane)) {
       const { call, deadline } = queued.attempt;
       const { attemptMs, tried } = queued.attempt.plan(queued.stopWaiting !== null);
@@ -67,7 +74,11 @@ export class Batches {
       const first = entries[0]?.attempt;
       if (first !== undefined && first.tried.endpoint !== tried.endpoint) break;
       if (first !== undefined && !(queued.mayShare && takesMore)) break;
-      const isBatched = first !== undefined || this.startsBatch(lane, queued, tried.endpoint);
+      if (first === undefined && queued.mayShare) {
+        stream = this.streams?.select(tried.endpoint, attemptMs) ?? null;
+      }
+      const isBatched =
+        first !== undefined || stream !== null || this.startsBatch(lane, queued, tried.endpoint);
       if (isBatched && first === undefined) {
         takesMore = !this.attempts.supportOf(tried.endpoint).batches.isMissing;
       }
@@ -84,7 +95,11 @@ export class Batches {
       queue.take(lane, queued);
       if (entries.push({ attempt, fields, queued }) === operationsMax) break;
     }
-    this.sendBatch(lane, entries);
+    const [first, ...others] = entries;
+    if (first === undefined) return;
+    if (stream === null || !this.sendOnStream(stream, lane, [first, ...others])) {
+      this.sendBatch(lane, first, others);
+    }
   }
 
   /**
@@ -109,9 +124,19 @@ export class Batches {
     return !isMissing || (avoidsUrl && state !== "silent");
   }
 
-  private sendBatch(lane: Lane, entries: readonly QueuedEntry[]): void {
-    const [first, ...others] = entries;
-    if (first === undefined) return;
+  /** Returns false if the entries need a request. A large one would delay the lines after it. */
+  private sendOnStream(stream: BatchStream, lane: Lane, entries: QueuedEntries): boolean {
+    if (entries.some(({ fields }) => fields.length > BATCHED_LENGTH_MAX)) return false;
+    const track = () => this.queue.track(lane, entries.length);
+    const sendAgain = (attempt: PendingAttempt) => {
+      const queued = entries.find((entry) => entry.attempt === attempt)?.queued;
+      if (queued) this.queue.add({ ...queued.attempt, isRetry: true }, true, queued.settle);
+    };
+    return stream.send(entries, { track, sendAgain });
+  }
+
+  private sendBatch(lane: Lane, first: QueuedEntry, others: readonly QueuedEntry[]): void {
+    const entries: QueuedEntries = [first, ...others];
     if (others.length === 0 && !first.attempt.call.batched?.avoidsUrl) {
       this.sendAlone(lane, first.attempt);
       return;
@@ -119,7 +144,7 @@ export class Batches {
     const record = this.attempts.supportOf(first.attempt.tried.endpoint).batches.observeRequest();
     // A single large call may be refused for its size, which says nothing about other batches.
     const isLarge = first.fields.length > BATCH_LENGTH_MAX;
-    const request = new BatchRequest(this.attempts, [first, ...others], {
+    const request = new BatchRequest(this.attempts, entries, {
       onEvidence: (evidence) => record(isLarge && evidence === "refused" ? "none" : evidence),
       sendAlone: (attempt) => {
         const queued = entries.find((entry) => entry.attempt === attempt)?.queued;

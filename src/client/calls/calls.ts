@@ -5,6 +5,7 @@
 
 import { describeInvalidOptions } from "../arguments/option-checks";
 import type { ClientOptions } from "../arguments/options";
+import { BatchStreams } from "../batching/batch-streams";
 import { Batches } from "../batching/batches";
 import { Attempts, abortedError } from "../http/attempts";
 import type { Call, CallOptions, CallResult, Deadline } from "../http/call";
@@ -35,7 +36,7 @@ import {
 } from "../model/limits";
 import { LongRequests } from "../subscriptions/shared-streams";
 import { Backoffs } from "./backoffs";
-import { chooseTransport } from "./choose-transport";
+import { chooseDuplex, chooseTransport } from "./choose-transport";
 import { LeaderSearch } from "./leader-search";
 import { describeUnsupportedCall, PerRequest } from "./per-request";
 import { isNodeFailure, isUnanswered, RetryState } from "./retry-state";
@@ -79,6 +80,8 @@ export function createCalls(options: ClientOptions): Calls {
     new KnownCluster(),
   );
   const isBatching = Boolean(options.batching ?? true);
+  const duplex = runtime.isRequestScoped ? null : chooseDuplex(options, certificates);
+  const streams = duplex && new BatchStreams(attempts, duplex);
   const endpoints = new Endpoints(options.endpoints, certificates === null ? "http" : "https");
   const tryTimeoutMsMax = options.tryTimeoutMs ?? SERVER_TIMEOUT_MS_MAX;
   const limits = { timeoutMs, tryTimeoutMs, tryTimeoutMsMax, unreachableTimeoutMs };
@@ -86,7 +89,7 @@ export function createCalls(options: ClientOptions): Calls {
   const senders = {
     attempts,
     backoffs: new PerRequest(runtime, () => new Backoffs(runtime)),
-    batches: new PerRequest(runtime, () => new Batches(attempts, isBatching)),
+    batches: new PerRequest(runtime, () => new Batches(attempts, isBatching, streams)),
     longRequests: new PerRequest(runtime, () => new LongRequests(attempts)),
     leaderSearch,
   };

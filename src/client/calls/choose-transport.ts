@@ -2,15 +2,12 @@
 import { bun } from "../../base/bun";
 import type { ClientOptions } from "../arguments/options";
 import { abortable } from "../http/abortable";
-import { withToken } from "../http/authorization";
+import { authorizationHeader, withToken } from "../http/authorization";
 import { type Certificates, tlsSettings } from "../http/certificates";
+import type { DuplexTransport } from "../http/duplex";
 import { hasNodeModules } from "../http/host";
-import {
-  canBypassBunFetch,
-  isFetchCustomized,
-  isNode,
-  nodeTransport,
-} from "../http/node-transport";
+import { canBypassBunFetch, isFetchCustomized, isIntercepted, isNode } from "../http/interception";
+import { nodeDuplex, nodeTransport } from "../http/node-transport";
 import { type Environment, findProxy } from "../http/proxy";
 import { defaultRuntime } from "../http/runtime";
 import { fetchTransport, type Transport } from "../http/transport";
@@ -32,6 +29,30 @@ export function chooseTransport(
   const transport =
     fetch === undefined ? builtInTransport(certificates) : abortable(fetchTransport(fetch));
   return token ? withToken(token, transport) : transport;
+}
+
+/** Returns null if the program has a `fetch` of its own, or the runtime has no `node:http`. */
+export function chooseDuplex(
+  { surroundings, token }: ClientOptions,
+  certificates: Certificates | null,
+): DuplexTransport | null {
+  const transport =
+    surroundings?.fetch === undefined ? builtInDuplex(certificates) : surroundings.duplex;
+  if (!transport || !token) return transport ?? null;
+  const authorization = authorizationHeader(token);
+  return {
+    reaches: transport.reaches,
+    open: (url, headers, listener) => transport.open(url, { ...headers, authorization }, listener),
+  };
+}
+
+function builtInDuplex(certificates: Certificates | null): DuplexTransport | null {
+  if (!(bun === undefined ? isNode() : canBypassBunFetch())) return null;
+  const usesProxy = (endpoint: string) => Boolean(bun && findProxy(bun.env, endpoint));
+  return {
+    reaches: (endpoint) => !isIntercepted() && !usesProxy(endpoint),
+    open: nodeDuplex(certificates ? tlsSettings(certificates) : {}),
+  };
 }
 
 function builtInTransport(certificates: Certificates | null): Transport {

@@ -19,6 +19,7 @@ export type Evidence = "works" | "refused" | "broken" | "timedOut" | "none";
 export class EndpointSupport {
   private readonly features: FeatureSupport[] = [];
   readonly batches = this.add(BATCH_RECHECK_MS);
+  readonly batchStream = this.add(BATCH_RECHECK_MS, ({ hasBatchStream }) => hasBatchStream);
   readonly sharedStreams = this.add(STREAMS_RECHECK_MS);
   readonly orderedWrites = this.add(BATCH_RECHECK_MS, ({ level }) => level >= WRITE_ORDER_LEVEL);
   readonly sessions = this.add(TRIAL_RECHECK_MS, ({ level }) => level >= SESSION_LEVEL);
@@ -65,7 +66,7 @@ export class FeatureSupport {
   /** `doubted`: a request got no response. `silent`: nor did the next one, but a probe did. */
   state: "unknown" | "works" | "refused" | "doubted" | "silent" = "unknown";
   /** Null if the latest response says nothing about it. */
-  private isAnnounced: boolean | null = null;
+  isAnnounced: boolean | null = null;
   private wasAnnounced = false;
   private recheckAtMs = Number.NEGATIVE_INFINITY;
 

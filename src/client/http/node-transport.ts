@@ -5,13 +5,11 @@
 
 import { bun } from "../../base/bun";
 import { web } from "../../base/web-globals";
-import { hasNodeModules, pageOrigin } from "./host";
+import { DUPLEX_IDLE_MS, type DuplexTransport } from "./duplex";
 import type { HttpRequest, HttpResponse, Transport } from "./transport";
 
 /** The part of Node's API that is used here. This file must also compile without Node's types. */
 interface NodeProcess {
-  readonly env: Readonly<Record<string, string | undefined>>;
-  readonly execArgv?: readonly string[];
   getBuiltinModule?(name: "http" | "https"): HttpModule;
   getBuiltinModule?(name: "zlib"): ZlibModule;
 }
@@ -25,10 +23,13 @@ interface HttpModule {
 }
 interface OutgoingMessage {
   on(event: "error", listener: (error: unknown) => void): void;
-  on(event: "close", listener: () => void): void;
+  on(event: "close" | "timeout", listener: () => void): void;
+  on(event: "socket", listener: (socket: { unref(): void }) => void): void;
   on(event: "response", listener: (message: IncomingMessage) => void): void;
-  end(body: unknown): void;
-  destroy(error: unknown): void;
+  flushHeaders(): void;
+  write(text: string): void;
+  end(body?: unknown): void;
+  destroy(error?: unknown): void;
 }
 interface IncomingMessage extends Readable {
   readonly statusCode: number;
@@ -49,7 +50,6 @@ interface Readable {
 const globals = globalThis as unknown as {
   readonly process?: NodeProcess;
   readonly navigator?: { readonly userAgent?: string };
-  readonly fetch?: unknown;
 };
 
 /** Idle connections are closed before the 5 s after which many proxies close them. */
@@ -64,66 +64,6 @@ const DEFAULT_HEADERS = {
   "cache-control": "no-cache",
   "user-agent": bun === undefined ? "node" : (globals.navigator?.userAgent ?? "Bun"),
 };
-
-/**
- * False also for runtimes that only emulate Node, and for web pages in Electron or jsdom. jest's
- * jsdom has no `fetch`, so it counts as Node.
- */
-export function isNode(): boolean {
-  if (globals.fetch === undefined) return hasNodeModules();
-  const userAgent = globals.navigator?.userAgent ?? "Node.js";
-  const isServer = bun === undefined && userAgent.startsWith("Node.js");
-  return isServer && pageOrigin === null && hasNodeModules();
-}
-
-const originalFetch = globals.fetch;
-/** Where undici keeps the agent of `fetch`, before and since its version 8. */
-const DISPATCHERS = [1, 2].map((version) => Symbol.for(`undici.globalDispatcher.${version}`));
-const usesProxyVariables =
-  isNode() &&
-  (globals.process?.env.NODE_USE_ENV_PROXY === "1" ||
-    `${globals.process?.env.NODE_OPTIONS} ${globals.process?.execArgv}`.includes(
-      "--use-env-proxy",
-    ));
-
-/**
- * Before Bun 1.4, `node:http` may be built on `fetch`, and then resends requests as that does. A
- * `fetch` that was replaced before this file was loaded, as by a test's mock, must not be bypassed.
- */
-export const canBypassBunFetch = (): boolean =>
-  bun?.semver.satisfies(bun.version, ">=1.4.0") === true &&
-  /^function fetch\(\) \{\s*\[native code\]/.test(String(originalFetch));
-
-/** Whether the program has replaced or configured `fetch`, which `node:http` would bypass. */
-export function isFetchCustomized(): boolean {
-  if (usesProxyVariables || globals.fetch !== originalFetch) return true;
-  return DISPATCHERS.some((name) => {
-    const dispatcher: object | undefined = Reflect.get(globalThis, name);
-    if (dispatcher === undefined) return false;
-    if (!checked.has(dispatcher)) checked.set(dispatcher, isCustom(dispatcher));
-    return checked.get(dispatcher);
-  });
-}
-
-/** Caches the check of each dispatcher, which would otherwise run for every request. */
-const checked = new WeakMap<object, boolean>();
-
-/**
- * Only undici's plain `Agent` is known to connect directly: one without interceptors, a factory or
- * `connect` options such as a CA. An agent has no public accessor for its options.
- */
-function isCustom(dispatcher: object): boolean {
-  const { name, prototype } = dispatcher.constructor;
-  // It only adapts the dispatcher of version 2, which is checked by itself.
-  if (name === "Dispatcher1Wrapper") return false;
-  const isComposed = Reflect.get(dispatcher, "dispatch") !== prototype?.dispatch;
-  if (!/^_?Agent\d*$/.test(name) || isComposed) return true;
-  return Object.getOwnPropertySymbols(dispatcher).some((symbol) => {
-    const value = Reflect.get(dispatcher, symbol);
-    if (symbol.description === "factory") return !/^defaultFactory/.test(value?.name);
-    return symbol.description === "options" && (value?.connect || value?.interceptors);
-  });
-}
 
 /** Where and how to connect for one origin. */
 interface Target {
@@ -140,8 +80,39 @@ interface Target {
  * short requests never wait behind long ones. Idle connections do not keep the process alive.
  */
 export function nodeTransport(agentOptions: object = {}): Transport {
+  const locate = targetLocator(agentOptions);
+  return (url, request) => send(...locate(url), request);
+}
+
+/** Opens each duplex request on a connection of its own. */
+export function nodeDuplex(agentOptions: object): DuplexTransport["open"] {
+  const locate = targetLocator(agentOptions);
+  return (url, headers, listener) => {
+    const [{ host, module, port, unpooled: agent }, path] = locate(url);
+    const outgoing = module.request({
+      ...{ agent, host, method: "POST", path, port, timeout: DUPLEX_IDLE_MS },
+      // A proxy that compresses the response would hold lines back.
+      headers: { ...DEFAULT_HEADERS, "accept-encoding": "identity", ...headers },
+    });
+    outgoing.on("socket", (socket) => socket.unref());
+    outgoing.on("timeout", () => listener.onIdle());
+    outgoing.on("error", (error) => listener.onClosed(error));
+    outgoing.on("response", (message) => {
+      message.setEncoding("utf8");
+      message.on<string>("data", listener.onText);
+      message.on("error", (error) => listener.onClosed(error));
+      message.on("end", () => listener.onClosed(new Error("the stream ended")));
+      listener.onResponse(new NodeResponse(message, message));
+    });
+    outgoing.flushHeaders();
+    return outgoing;
+  };
+}
+
+/** Returns a function that splits a URL into its target and its path. */
+function targetLocator(agentOptions: object): (url: string) => [Target, string] {
   const targets = new Map<string, Target>();
-  return (url, request) => {
+  return (url) => {
     const pathStart = url.indexOf("/", "https://".length);
     const origin = url.slice(0, pathStart);
     let target = targets.get(origin);
@@ -149,7 +120,7 @@ export function nodeTransport(agentOptions: object = {}): Transport {
       target = createTarget(origin, agentOptions);
       targets.set(origin, target);
     }
-    return send(target, url.slice(pathStart), request);
+    return [target, url.slice(pathStart)];
   };
 }
 

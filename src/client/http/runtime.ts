@@ -1,6 +1,7 @@
 /** The client's runtime dependencies: network, time and randomness. Tests can replace them. */
 
 import { bun } from "../../base/bun";
+import type { DuplexTransport } from "./duplex";
 import { defer, isEdge, pageOrigin } from "./host";
 import { BYPASS_NEXT, isNext } from "./next";
 import { findProxy, isLoopback } from "./proxy";
@@ -31,6 +32,12 @@ export interface Timers {
 
 export interface ClientRuntime extends Timers {
   readonly fetch: Fetch;
+  /**
+   * Carries the batch streams of a simulated client.
+   *
+   * @internal
+   */
+  readonly duplex?: DuplexTransport;
   /** Returns the HTTP proxy that `fetch` uses for an endpoint. Used only in error messages. */
   readonly proxyOf?: (endpoint: string) => string | null;
   /** The origin of the web page that the client runs in, if any. */

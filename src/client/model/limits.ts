@@ -54,6 +54,8 @@ export const BATCHED_LENGTH_MAX = 16 * 1024;
 export const URL_KEY_LENGTH_MAX = 2_048;
 /** How long calls are sent alone to an endpoint that did not accept a batch. */
 export const BATCH_RECHECK_MS = 30_000;
+/** A batch stream is replaced before it has sent this much. nginx limits a body to 1 MiB. */
+export const BATCH_STREAM_BYTES_MAX = 1_000_000;
 /** How long watches and lock waits go alone to an endpoint that did not accept a shared stream. */
 export const STREAMS_RECHECK_MS = 5_000;
 

@@ -4,6 +4,7 @@ import type { MethodPath } from "../../api/etcd/protocol/methods";
 import { GrpcError, STATUS } from "../../api/grpc/calls";
 import type { ClientOptions } from "../../client/arguments/options";
 import { type Client, createClient } from "../../client/client";
+import type { DuplexTransport } from "../../client/http/duplex";
 import { type ClientRuntime, pause } from "../../client/http/runtime";
 import type { SimulatedCluster } from "../cluster/cluster";
 import { createFrontEnds, type FrontEndOptions, type FrontEnds } from "../node/front-ends";
@@ -11,6 +12,7 @@ import type { SimulatedNode } from "../node/node";
 import type { Seeded } from "../runtime/seeded";
 import { SimulatedProcess } from "../runtime/simulated-process";
 import { ClientConnection, type Direction, socketError } from "./client-connection";
+import { openDuplex } from "./client-duplex";
 import { EtcdCall, type EtcdRequest, type EtcdResponse } from "./client-etcd";
 import { type Connect, exchange } from "./client-http";
 
@@ -29,6 +31,8 @@ export interface HostOptions {
    * memory for every request until then. Default: true.
    */
   readonly removesListeners?: boolean;
+  /** Whether its busy clients keep a batch open, as they do on Node and Bun. Default: false. */
+  readonly streamsBatches?: boolean;
 }
 
 /** Clients use promises, so all microtasks must run between two events: see `runUntilSettled`. */
@@ -98,7 +102,7 @@ export class ClientHost {
   constructor(
     network: ClientNetwork,
     readonly name: string,
-    { onTraffic = () => {}, removesListeners = true }: HostOptions = {},
+    { onTraffic = () => {}, removesListeners = true, streamsBatches = false }: HostOptions = {},
   ) {
     const { cluster } = network;
     const clock = cluster.clock.clockOf(this.process, () => 0);
@@ -107,12 +111,18 @@ export class ClientHost {
     this.#network = network;
     this.#onTraffic = onTraffic;
     this.random = cluster.random.fork(`host-${name}`);
+    const connectorOf = (url: string): Connect => {
+      const node = cluster.nodes.find((node) => url.startsWith(`${endpointOf(node)}/`));
+      if (node === undefined) throw socketError("ECONNREFUSED");
+      return this.#connector(node);
+    };
+    const duplex: DuplexTransport = {
+      reaches: (endpoint) => cluster.nodes.some((node) => endpointOf(node) === endpoint),
+      open: (url, ...request) => openDuplex(connectorOf(url), this.surroundings, url, ...request),
+    };
     this.surroundings = {
-      fetch: async (url, init) => {
-        const node = cluster.nodes.find((node) => url.startsWith(`${endpointOf(node)}/`));
-        if (node === undefined) throw socketError("ECONNREFUSED");
-        return exchange(this.#connector(node), discardSignal?.(), url, init);
-      },
+      fetch: async (url, init) => exchange(connectorOf(url), discardSignal?.(), url, init),
+      ...(streamsBatches && { duplex }),
       proxyOf: () => null,
       pageOrigin: null,
       nowMs: clock.nowMs,

@@ -38,13 +38,13 @@ const aNew = { ...a, value: bytes("new") };
 const bNew = { key: bytes("app/b"), value: bytes("new") };
 const ETCD_A_EXISTS = { ...a, target: "VERSION", result: "GREATER", version: 0 };
 const leader = { key: bytes(HOLDER), rev: TOKEN + 1 };
-const restTxn = (body) => ["POST", "/v1/txn", body];
+const restTxn = (body) => ({ rest: ["POST", "/v1/txn", body], line: { txn: body } });
 
 /**
  * `changes`: the keys that it sets (+) or deletes (-). `audit`: the action and what it names.
  * `kind`: its label in the metrics. `freesSpace`: it works however the cluster is full.
- * `overwrites`: it works at the memory quota. `rest`, `etcd` and `call` are its forms, where that
- * front end has it.
+ * `overwrites`: it works at the memory quota. `rest`, `line`, `etcd` and `call` are its forms,
+ * where that front end has it.
  */
 const WAYS = {
   "POST /set": {
@@ -58,6 +58,7 @@ const WAYS = {
     audit: ["set", "app/a"],
     overwrites: true,
     rest: ["PUT", "/v1/kv/app%2Fa", "new"],
+    line: { set: "app/a", value: "new" },
     etcd: kv("Put", aNew),
     call: txn(setTxn("app/a", NEW)),
   },
@@ -65,6 +66,7 @@ const WAYS = {
     changes: ["+app/b"],
     audit: ["set", "app/b"],
     rest: ["PUT", "/v1/kv/app%2Fb", "new", { "if-none-match": "*" }],
+    line: { set: "app/b", value: "new", if_revision: 0 },
     call: txn(setTxn("app/b", NEW, IF_ABSENT)),
   },
   "put at a revision": {
@@ -72,6 +74,7 @@ const WAYS = {
     audit: ["set", "app/a"],
     overwrites: true,
     rest: ["PUT", "/v1/kv/app%2Fa", "new", { "if-match": `"${A_REVISION}"` }],
+    line: { set: "app/a", value: "new", if_revision: A_REVISION },
     call: txn(setTxn("app/a", NEW, ifRevision(A_REVISION))),
   },
   "put at one of several revisions": {
@@ -86,6 +89,7 @@ const WAYS = {
     audit: ["set", "app/a"],
     overwrites: true,
     rest: ["PUT", `/v1/kv/app%2Fa?lease=${LEASE}`, "new"],
+    line: { set: "app/a", value: "new", lease: `${LEASE}` },
     etcd: kv("Put", { ...aNew, lease: BigInt(LEASE) }),
     call: txn(setTxn("app/a", NEW, undefined, LEASE)),
   },
@@ -93,16 +97,17 @@ const WAYS = {
     changes: ["+app/a"],
     audit: ["set", "app/a"],
     rest: ["PUT", "/v1/kv/app%2Fa?ttl=1h", "new"],
+    line: { set: "app/a", value: "new", ttl: "1h" },
   },
   touch: {
     changes: ["+app/a"],
     audit: ["txn", "app/a"],
-    rest: restTxn({ then: [{ touch: "app/a", ttl: "1h" }] }),
+    ...restTxn({ then: [{ touch: "app/a", ttl: "1h" }] }),
   },
   increment: {
     changes: ["+app/b"],
     audit: ["txn", "app/b"],
-    rest: restTxn({ then: [{ increment: "app/b", ttl: "1h" }] }),
+    ...restTxn({ then: [{ increment: "app/b", ttl: "1h" }] }),
   },
   "put that returns the previous value": {
     changes: ["+app/a"],
@@ -116,6 +121,7 @@ const WAYS = {
     audit: ["delete", "app/a"],
     freesSpace: true,
     rest: ["DELETE", "/v1/kv/app%2Fa"],
+    line: { delete: "app/a" },
     etcd: kv("DeleteRange", a),
     call: txn(deleteTxn("app/a")),
   },
@@ -124,6 +130,7 @@ const WAYS = {
     audit: ["delete", "app/a"],
     freesSpace: true,
     rest: ["DELETE", "/v1/kv/app%2Fa", undefined, { "if-match": `"${A_REVISION}"` }],
+    line: { delete: "app/a", if_revision: A_REVISION },
     call: txn(deleteTxn("app/a", ifRevision(A_REVISION))),
   },
   "delete if present": {
@@ -144,7 +151,7 @@ const WAYS = {
     changes: ["-app/p/1", "-app/p/2"],
     audit: ["txn", ["app/p/", "app/p0"]],
     freesSpace: true,
-    rest: restTxn({ then: [{ delete_prefix: "app/p/" }] }),
+    ...restTxn({ then: [{ delete_prefix: "app/p/" }] }),
     etcd: kv("DeleteRange", { key: bytes("app/p/"), range_end: bytes("app/p0") }),
     call: txn({ success: [remove("app/p/", "app/p0")] }),
   },
@@ -152,7 +159,7 @@ const WAYS = {
     changes: ["-app/a", "+app/b"],
     audit: ["txn", "app/a", "app/b"],
     overwrites: true,
-    rest: restTxn({ then: [{ delete: "app/a" }, { set: "app/b", value: "new" }] }),
+    ...restTxn({ then: [{ delete: "app/a" }, { set: "app/b", value: "new" }] }),
     etcd: kv("Txn", { success: [{ request_delete_range: a }, { request_put: bNew }] }),
     call: txn({ success: [remove("app/a"), put("app/b")] }),
   },
@@ -160,7 +167,7 @@ const WAYS = {
     changes: ["-app/a"],
     audit: ["txn", "app/a"],
     freesSpace: true,
-    rest: restTxn({ if: [{ key: "app/a", exists: true }], then: [{ delete: "app/a" }] }),
+    ...restTxn({ if: [{ key: "app/a", exists: true }], then: [{ delete: "app/a" }] }),
     etcd: kv("Txn", { compare: [ETCD_A_EXISTS], success: [{ request_delete_range: a }] }),
     call: txn({ compares: [A_EXISTS], success: [remove("app/a")] }),
   },
@@ -217,7 +224,13 @@ const WAYS = {
     call: { kind: "unlockKey", key: HOLDER },
   },
 };
-const FORMS = { REST: "rest", gRPC: "etcd", gateway: "etcd", "service.call": "call" };
+const FORMS = {
+  REST: "rest",
+  "a batch stream": "line",
+  gRPC: "etcd",
+  gateway: "etcd",
+  "service.call": "call",
+};
 
 /** ann may write below "app/" and eve below "other/". Keys, leases and the lock are ann's. */
 async function start(nodes = 1) {

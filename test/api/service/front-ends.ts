@@ -5,6 +5,7 @@ import { toJson } from "../../../src/api/etcd/protocol/json";
 import { METHODS } from "../../../src/api/etcd/protocol/methods";
 import { etcdCalls } from "../../../src/api/etcd/service";
 import { FrameClient } from "../grpc/frame-client";
+import { openStream } from "../rest/batch/open-stream";
 import type { testApi } from "../rest/test-api";
 
 export interface Sender {
@@ -23,7 +24,7 @@ const etcdWord = (message) => (message === undefined ? "ok" : (ETCD_ERRORS[messa
 const wordOf = (code, outcome) => (outcome === "unknown" ? "unknown" : code);
 
 /** Each function returns "ok", "unknown" for an unknown outcome, or the code of the refusal. */
-export function frontEndsOf({ send, service }: ReturnType<typeof testApi>) {
+export function frontEndsOf({ api, send, service }: ReturnType<typeof testApi>) {
   const calls = etcdCalls(service);
   const gateway = new Gateway(service, calls);
   const authorization = (token) => (token ? { authorization: `Bearer ${token}` } : {});
@@ -38,6 +39,15 @@ export function frontEndsOf({ send, service }: ReturnType<typeof testApi>) {
         },
       });
       return response.status === 200 ? "ok" : wordOf(response.json().code, response.json().outcome);
+    },
+
+    async "a batch stream"(operation, { idempotencyKey, token }: Sender) {
+      const stream = await openStream(api, authorization(token));
+      if (!stream.response.ok) return (await stream.response.json()).code;
+      stream.send({ ...operation, idempotency_key: idempotencyKey });
+      const { body, status } = await stream.next();
+      await stream.disconnect();
+      return status === 200 ? "ok" : wordOf(body.code, body.outcome);
     },
 
     async gRPC([path, message], { token }: Sender) {

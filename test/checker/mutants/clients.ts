@@ -1,16 +1,20 @@
 /** Bugs that hurt a client although it can reach a healthy majority. */
 import { ReplicationLag } from "../../../src/actors/health/replication-lag";
-import { BatchRequest } from "../../../src/client/batching/batch-request";
+import { BatchStream } from "../../../src/client/batching/batch-stream";
 import { Batches } from "../../../src/client/batching/batches";
+import { PendingBatch } from "../../../src/client/batching/pending-batch";
 import { Calls } from "../../../src/client/calls/calls";
 import { RetryState } from "../../../src/client/calls/retry-state";
 import type { Call } from "../../../src/client/http/call";
 import { clientError } from "../../../src/client/http/error-mapping";
+import { isClientError } from "../../../src/client/model/errors";
 import { textToKey } from "../../../src/model/key";
 import { NO_LEASE } from "../../../src/model/types";
+import { socketError } from "../../../src/simulation/clients/client-connection";
+import { isStreaming } from "../../support/client-tuning";
 import { LEASE_KEPT, RESPONSES, WATCH_ADVANCES } from "../check-names";
 import { checkClientFailover, type NodeFailure } from "../liveness/client-progress";
-import { txnOf } from "../workloads/key-apis";
+import { sendByRest, txnOf } from "../workloads/key-apis";
 import { type Mutant, replace } from "./mutant";
 import type { Script } from "./script";
 
@@ -39,6 +43,33 @@ const retryingInPart: Script = {
     run.keyClients.checkWrittenOnce();
   },
 };
+
+/** A write on a batch stream is applied, and the stream breaks too late for a retry. */
+const losingTheStream: Script = {
+  seedsMax: 1,
+  play({ kit, run }) {
+    const { cluster, keyClients, programs } = run;
+    kit.until(() => kit.nodes.every((node) => run.past.isKeptOn(node)));
+    const host = programs.network.addHost("streamer", { streamsBatches: true });
+    const value = { kind: "text", text: "streamed" } as const;
+    const put = { op: "put", key: textToKey("key"), lease: NO_LEASE, value } as const;
+    const txn = txnOf({ ...put, wantsPrevious: false });
+    programs.runOn(host, async () => {
+      const client = programs.client(host, cluster.first);
+      while (!isStreaming(client)) await client.get("key");
+      host.cut(cluster.first, ["toClient"]);
+      void host.sleep(200).then(() => {
+        host.resetConnections();
+        host.heal();
+      });
+      await keyClients.check("streamer", txn, () => sendByRest(client, txn, 450));
+    });
+    cluster.run(3000);
+    keyClients.checkWrittenOnce();
+  },
+};
+
+const NOT_APPLIED = { detail: "timed out", outcome: "not_applied", retryable: true } as const;
 
 export const clientMutants: readonly Mutant[] = [
   {
@@ -111,17 +142,41 @@ export const clientMutants: readonly Mutant[] = [
     source: "ours",
     caughtBy: [RESPONSES],
     patches: (countCall) => [
-      replace<BatchRequest["giveUp"]>(
-        BatchRequest.prototype,
-        "giveUp",
-        (giveUp) =>
-          function (this: BatchRequest, group) {
-            countCall();
-            const facts = { detail: "timed out", outcome: "not_applied", retryable: true } as const;
-            giveUp.call(this, group, ({ tried }) => clientError("timeout", tried, facts));
+      replace<PendingBatch["watch"]>(
+        PendingBatch.prototype,
+        "watch",
+        (watch) =>
+          function (this: PendingBatch, onGivenUp) {
+            for (const { attempt } of Reflect.get(this, "entries")) {
+              const { settle, tried } = attempt;
+              attempt.settle = (result: unknown) => {
+                if (!isClientError(result, "no_answer")) return settle(result);
+                countCall();
+                settle(clientError("timeout", tried, NOT_APPLIED));
+              };
+            }
+            watch.call(this, onGivenUp);
           },
       ),
     ],
     script: retryingInPart,
+  },
+  {
+    id: "lost-stream-not-applied",
+    bug: "The operations on a batch stream that breaks count as not applied.",
+    source: "ours",
+    caughtBy: [RESPONSES],
+    patches: (countCall) => [
+      replace<BatchStream["onClosed"]>(
+        BatchStream.prototype,
+        "onClosed",
+        (onClosed) =>
+          function (this: BatchStream) {
+            countCall();
+            onClosed.call(this, socketError("ECONNREFUSED"));
+          },
+      ),
+    ],
+    script: losingTheStream,
   },
 ];

@@ -1,4 +1,5 @@
 /** The client programs of a run. They use the production client or etcd's API over the network. */
+
 import { drainMicrotasks } from "bun:jsc";
 import type { MethodPath } from "../../../src/api/etcd/protocol/methods";
 import { GrpcError, STATUS } from "../../../src/api/grpc/calls";
@@ -12,6 +13,7 @@ import {
 import { NODES_MAX } from "../../../src/simulation/cluster/cluster";
 import type { SimulatedNode } from "../../../src/simulation/node/node";
 import { InvariantViolation } from "../../../src/simulation/runtime/violation";
+import { streamEarly } from "../../support/client-tuning";
 import { RESPONSES } from "../check-names";
 import type { Run } from "../run";
 import { hostCount } from "../scenario";
@@ -71,9 +73,13 @@ export class Programs {
     return host;
   }
 
-  /** Runs `main` on a new host, which is returned. An expected error just ends the program. */
+  /**
+   * Runs `main` on a new host, which is returned. An expected error just ends the program. Every
+   * second host has batch streams.
+   */
   start(name: string, main: (host: ClientHost) => Promise<void>): ClientHost {
-    const host = this.network.addHost(`${name}-${this.network.hosts.length}`);
+    const { length } = this.network.hosts;
+    const host = this.network.addHost(`${name}-${length}`, { streamsBatches: length % 2 === 1 });
     this.runOn(host, main);
     return host;
   }
@@ -111,7 +117,7 @@ export class Programs {
   /** A client that tries `first`, and then the other nodes in a random order. */
   client(host: ClientHost, first: SimulatedNode, token = ADMIN_TOKEN): Client {
     const nodes = [first, ...host.random.shuffled(this.#run.cluster.nodes)];
-    return host.createClient({ endpoints: nodes.map(endpointOf), token });
+    return streamEarly(host.createClient({ endpoints: nodes.map(endpointOf), token }));
   }
 
   /**

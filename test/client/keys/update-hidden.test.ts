@@ -238,7 +238,7 @@ test("random edits have the same effect through a schema as on the stored value"
   expect(counts.refused).toBeGreaterThan(0);
 });
 
-test("stores the returned items if it is unclear which of two converted ones was removed", async () => {
+test("stores the returned items after one of two equal outputs was removed", async () => {
   const read = (roles) => roles.map((role) => (role === "admin" ? "read" : role));
   const stored = ["admin", "read", "write"];
   expect(await update(stored, (roles) => roles.slice(1), read)).toEqual(["read", "write"]);

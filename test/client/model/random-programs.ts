@@ -4,9 +4,12 @@
  */
 import { createClient } from "../../../src/client";
 import { FUNCTION_TURN_MS_MAX } from "../../../src/client/model/limits";
+import { streamEarly } from "../../support/client-tuning";
 import { randomFrom } from "../../support/seeded-random";
 import { runFunctionProgram, sleep } from "./function-programs";
 import { countVisit, INVALID, readThroughSchema, StoreModel } from "./store-model";
+
+let clients = 0;
 
 const CALLS_PER_PROGRAM = 40;
 const SHORT_LIMIT_MS = 20;
@@ -166,7 +169,10 @@ function connector(create, url) {
       return () => clearTimeout(timer);
     };
     const surroundings = { after, defer: (callback) => setImmediate(callback) };
-    return create({ endpoints: [url], batching, surroundings, timeoutMs: 60_000 }).namespace(root);
+    const client = create({ endpoints: [url], batching, surroundings, timeoutMs: 60_000 });
+    // A program is too short to open a batch stream at the usual time.
+    if (create === createClient && clients++ % 2 === 1) streamEarly(client);
+    return client.namespace(root);
   };
 }
 

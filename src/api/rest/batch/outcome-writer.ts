@@ -13,12 +13,25 @@ interface Completed {
   readonly outcome: Outcome;
 }
 
+/** The hooks of a batch that stays open. */
+export interface WriteListener {
+  /** Returns the lines to send before the next outcomes. */
+  preface(): string;
+  onWritten(): void;
+  onClosed(): void;
+}
+
 export class OutcomeWriter {
   readonly #clock: Clock;
   readonly #small: Completed[] = [];
   /** Large outcomes hold a share of the memory budget. Small ones overtake them. */
   readonly #large: Completed[] = [];
-  #running: number;
+  /** Lines that are no outcomes. Equal ones are sent only once. */
+  readonly #lines = new Set<string>();
+  #running = 0;
+  /** Null for as long as further operations can start. */
+  #lastLine: string | null = null;
+  #listener: WriteListener | null = null;
   /** Frees the memory of the large outcome that was written last. */
   #releaseWritten: Release | undefined;
   /** The rest of the first large outcome, once a part of it has been written. */
@@ -27,9 +40,37 @@ export class OutcomeWriter {
   #isClosed = false;
   #onCompleted: (() => void) | null = null;
 
-  constructor(operations: number, clock: Clock) {
-    this.#running = operations;
+  constructor(clock: Clock) {
     this.#clock = clock;
+  }
+
+  /** The operations whose outcomes have not been written. */
+  get pending(): number {
+    return this.#running + this.#small.length + this.#large.length;
+  }
+
+  get hasSmallUnsent(): boolean {
+    return this.#small.length > 0;
+  }
+
+  /** Announces operations, each of which must lead to a call of `add`. */
+  expect(operations: number): void {
+    this.#running += operations;
+  }
+
+  /** Ends the response with `lastLine`, after the outcomes of all announced operations. */
+  end(lastLine = ""): void {
+    this.#lastLine = lastLine;
+    this.#onCompleted?.();
+  }
+
+  abort(): void {
+    this.#writer?.abort();
+  }
+
+  addLine(line: string): void {
+    this.#lines.add(line);
+    this.#onCompleted?.();
   }
 
   add(position: number, outcome: Outcome): void {
@@ -48,6 +89,14 @@ export class OutcomeWriter {
     await this.#whenReady();
     const first = this.#takeSmall();
     if (this.#isDone) return first;
+    const body = this.stream();
+    if (first !== "") this.#writer?.write(utf8Bytes(first));
+    return body;
+  }
+
+  /** Returns the response body without waiting for an outcome. */
+  stream(listener: WriteListener | null = null): ReadableStream<Uint8Array> {
+    this.#listener = listener;
     const writer: BodyWriter = new BodyWriter({
       bufferBytes: 1,
       pull: () => this.#writeNext(writer),
@@ -55,16 +104,15 @@ export class OutcomeWriter {
     });
     this.#writer = writer;
     this.#awaitClient(writer);
-    if (first !== "") writer.write(utf8Bytes(first));
     return writer.body;
   }
 
   get #isDone(): boolean {
-    return this.#running === 0 && !this.#hasUnsent;
+    return this.#lastLine !== null && this.#running === 0 && !this.#hasUnsent;
   }
 
   get #hasUnsent(): boolean {
-    return this.#small.length > 0 || this.#large.length > 0;
+    return this.#small.length > 0 || this.#large.length > 0 || this.#lines.size > 0;
   }
 
   /** Resolves when all operations have completed, or at the end of a turn in which some have. */
@@ -72,7 +120,7 @@ export class OutcomeWriter {
     return new Promise((resolve) => {
       let isScheduled = false;
       this.#onCompleted = () => {
-        if (this.#running === 0) return resolve();
+        if (this.#running === 0 && (this.#hasUnsent || this.#isDone)) return resolve();
         if (isScheduled || !this.#hasUnsent) return;
         isScheduled = true;
         this.#clock.defer(resolve);
@@ -89,9 +137,10 @@ export class OutcomeWriter {
     await (this.#hasUnsent ? nextTurn(this.#clock) : this.#whenReady());
     if (writer.isClosed) return;
     const small = this.#unfinishedLine === null ? this.#takeSmall() : "";
-    const bytes = utf8Bytes(small || this.#takeLarge());
-    if (this.#isDone) writer.end(bytes);
-    else writer.write(bytes);
+    const text = small || this.#takeLarge();
+    if (this.#isDone) writer.end(utf8Bytes(text + this.#lastLine));
+    else writer.write(utf8Bytes(text));
+    this.#listener?.onWritten();
   }
 
   /** The large outcomes wait for the same client, so its progress counts for all of them. */
@@ -101,6 +150,11 @@ export class OutcomeWriter {
 
   #takeSmall(): string {
     let text = "";
+    if (this.#lines.size > 0) {
+      text = [...this.#lines].join("");
+      this.#lines.clear();
+    }
+    text += this.#listener?.preface() ?? "";
     let taken = 0;
     for (const completed of this.#small) {
       if (text.length >= CHUNK_LENGTH) break;
@@ -132,6 +186,7 @@ export class OutcomeWriter {
     this.#isClosed = true;
     this.#releaseWritten?.();
     for (const { outcome } of this.#large.splice(0)) outcome.release?.();
+    this.#listener?.onClosed();
   }
 }
 

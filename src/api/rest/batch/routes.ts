@@ -1,7 +1,7 @@
 /** The route for batches of independent operations. Request and response have a line for each. */
 
 import { Elysia } from "elysia";
-import { invalidRequest, type RequestError, refused, timedOut } from "../../../model/errors";
+import { invalidRequest, refused, timedOut } from "../../../model/errors";
 import {
   BATCH_BYTES_MAX,
   BATCH_OPERATIONS_MAX,
@@ -9,24 +9,21 @@ import {
 } from "../../../model/limits";
 import { httpBodyBytesMax } from "../../../model/request-limits";
 import type { Service } from "../../service/service";
-import { readJsonText } from "../http/bodies";
+import { assertUncompressed, readJsonText } from "../http/bodies";
 import type { Replies } from "../http/replies";
-import { requestState, type WriteRequest, writeOptions } from "../http/requests";
-import { TimeoutQuery } from "../request-schemas";
+import { readTimeoutMs, requestState, type WriteRequest, writeOptions } from "../http/requests";
 import { runOperation } from "./operations";
 import { OutcomeWriter } from "./outcome-writer";
 import { BatchPace } from "./pace";
-import { BatchOperation, BatchOutcome } from "./schemas";
+import { BatchOperation, BatchOutcome, BatchQuery } from "./schemas";
+import { BatchStream, type RequestRules } from "./stream";
 
 const JSON_LINES = "application/x-ndjson";
 const WHOLE = { type: JSON_LINES } as const;
 /** The header stops nginx from holding back the first outcomes. */
 const STREAMED = { type: JSON_LINES, headers: { "X-Accel-Buffering": "no" } } as const;
 
-/** Returns the error for the client, and reports it to the node's log. */
-type Refuse = (error: unknown, request: Request) => RequestError;
-
-export function batchRoutes(service: Service, replies: Replies, refuse: Refuse) {
+export function batchRoutes(service: Service, replies: Replies, rules: RequestRules) {
   const { clock } = service;
   // An operation whose key does not fit into a URL has no other route, so one may be this large.
   const bodyBytesMax = httpBodyBytesMax(service.limits);
@@ -62,9 +59,11 @@ export function batchRoutes(service: Service, replies: Replies, refuse: Refuse) 
         connection: request,
         allowance: { bytes: BATCH_SMALL_RESULTS_BYTES_MAX },
       },
-      refuse: (error: unknown) => refuse(error, request),
+      refuse: (error: unknown) => rules.refuse(error, request),
     };
-    const outcomes = new OutcomeWriter(lines.length, clock);
+    const outcomes = new OutcomeWriter(clock);
+    outcomes.expect(lines.length);
+    outcomes.end();
     const running = lines.map((line, position) =>
       runOperation(batch, line).then((outcome) => outcomes.add(position, outcome)),
     );
@@ -72,13 +71,20 @@ export function batchRoutes(service: Service, replies: Replies, refuse: Refuse) 
     const body = await outcomes.body();
     return replies.body(body, typeof body === "string" ? WHOLE : STREAMED);
   };
-  return new Elysia({ normalize: false })
-    .decorate(requestState)
-    .post(
-      "/v1/batch",
-      ({ credentials, request, query }) => runBatch({ credentials, request, query }),
-      { parse: "none", query: TimeoutQuery, detail: batchDetail },
-    );
+  const environment = { service, replies, rules, pace };
+  const openStream = ({ credentials, query, request }: WriteRequest): Response => {
+    assertNoWriteHeaders(request.headers);
+    assertUncompressed(request);
+    const stream = new BatchStream(environment, request, credentials, readTimeoutMs(query.timeout));
+    return replies.body(stream.body, STREAMED);
+  };
+  return new Elysia({ normalize: false }).decorate(requestState).post(
+    "/v1/batch",
+    // Elysia awaits the result before its hooks only if the source text shows that it must.
+    async ({ credentials, request, query }) =>
+      (query.stream === "true" ? openStream : runBatch)({ credentials, request, query }),
+    { parse: "none", query: BatchQuery, detail: batchDetail },
+  );
 }
 
 const WRITE_HEADERS = ["Idempotency-Key", "If-Match", "If-None-Match"];
@@ -115,7 +121,8 @@ const batchDetail = {
   description:
     "Each line of the request is an operation, and each line of the response is the outcome of " +
     "one. Operations run concurrently and are not atomic together. Outcomes are sent as they " +
-    "complete.",
+    "complete. With `stream=true`, the request can stay open, and the response also has lines " +
+    "with `headers` and a last line with `end`.",
   tags: ["Keys"],
   requestBody: {
     required: true,

@@ -3,7 +3,7 @@ import { Type } from "@sinclair/typebox";
 import { DURATION_PATTERN } from "../../../base/durations";
 import { ttlFields } from "../keys/ttl";
 import { TxnAnswer } from "../keys/txn-schemas";
-import { TIMEOUT_RULE } from "../request-schemas";
+import { TIMEOUT_RULE, TimeoutQuery } from "../request-schemas";
 import {
   Count,
   DeleteAnswer,
@@ -22,6 +22,17 @@ import {
 
 const optionalRevision = (minimum: number, description: string) =>
   Type.Optional(Type.Integer({ minimum, maximum: Number.MAX_SAFE_INTEGER, description }));
+
+export const BatchQuery = Type.Object(
+  {
+    ...TimeoutQuery.properties,
+    stream: Type.Optional({
+      ...OneOf(["true", "false"]),
+      description: "Runs each line as it arrives, for as long as the request stays open.",
+    }),
+  },
+  noExtraProperties,
+);
 
 const timeout = Type.Optional(
   Type.String({

@@ -157,16 +157,18 @@ export async function readValueBody(
 const isText = (mediaType: string): boolean =>
   mediaType.startsWith("text/") || mediaType === "application/x-www-form-urlencoded";
 
-/**
- * Throws `unsupported_encoding` for a compressed body, because values are stored as sent. `memory`
- * is what the service has reserved for a large body.
- */
-function readBytes(request: Request, clock: Clock, memory?: Release): Promise<Uint8Array> {
+/** Throws `unsupported_encoding` for a compressed body, because values are stored as sent. */
+export function assertUncompressed(request: Request): void {
   const encoding = request.headers.get("content-encoding")?.trim() || "identity";
   if (encoding.toLowerCase() !== "identity") {
     const hint = "send it uncompressed, or store compressed bytes without this header";
     throw refused("unsupported_encoding", `the body has Content-Encoding ${encoding}; ${hint}`);
   }
+}
+
+/** `memory` is what the service has reserved for a large body. */
+function readBytes(request: Request, clock: Clock, memory?: Release): Promise<Uint8Array> {
+  assertUncompressed(request);
   // After a large body, yield so that other requests can run first.
   const yieldIfLarge = (bytes: Uint8Array) =>
     bytes.length > SMALL_BODY_BYTES_MAX ? nextTurn(clock).then(() => bytes) : bytes;

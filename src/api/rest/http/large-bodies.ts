@@ -7,6 +7,7 @@ import { SMALL_BODY_BYTES_MAX, TIMEOUT_MS_DEFAULT } from "../../../model/limits"
 import { httpBodyBytesMax } from "../../../model/request-limits";
 import type { BodyUse, Credentials, Service } from "../../service/service";
 import { urlPath } from "./origins";
+import { parseQuery } from "./requests";
 
 /** The routes that access keys reserve memory for a body of known length themselves. */
 function useOf(url: string): BodyUse {
@@ -15,10 +16,14 @@ function useOf(url: string): BodyUse {
   return path === "/v1/txn" || path === "/v1/batch" ? "accessesKeys" : "other";
 }
 
+/** A stream limits its own memory, and must not wait for the end of its body. */
+const isBatchStream = (url: string): boolean =>
+  urlPath(url) === "/v1/batch" && parseQuery(url).get("stream") === "true";
+
 export function isUncountedBody({ headers, method, url }: Request): boolean {
   if (method === "GET") return false;
   const length = headers.get("content-length");
-  if (length === null) return headers.has("transfer-encoding");
+  if (length === null) return headers.has("transfer-encoding") && !isBatchStream(url);
   return Number(length) > SMALL_BODY_BYTES_MAX && useOf(url) === "other";
 }
 

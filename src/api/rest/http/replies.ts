@@ -39,6 +39,8 @@ export class Replies {
   private inHeaders: NodeSummary | null = null;
   private isClusterFinal = false;
   private announcedLevel: number | null = null;
+  /** The result of `nodeHeadersJson`, until one of these headers changes. */
+  private nodeHeaders: string | null = null;
 
   constructor(
     private readonly node: PublicNodeState,
@@ -62,22 +64,22 @@ export class Replies {
     return this.write(body, parts, { ...facts, headers: { ...headers, ...facts?.headers } });
   }
 
+  /** Returns the headers that describe the node and its cluster, as a JSON object. */
+  nodeHeadersJson(): string {
+    this.updateNodeHeaders();
+    const describesNode = ([name]: [string, string]) =>
+      name.startsWith("x-balsa-") && name !== "x-balsa-revision";
+    this.nodeHeaders ??= JSON.stringify(Object.fromEntries([...this.common].filter(describesNode)));
+    return this.nodeHeaders;
+  }
+
   private write(
     body: Body,
     { type, status }: ReplyInit,
     { revision, headers }: ReplyMetadata,
   ): Response {
-    const vitals = this.node.status.vitals();
-    const { inHeaders } = this;
-    const isSameLeader = vitals.term === inHeaders?.term && vitals.leaderId === inHeaders.leaderId;
-    if (!isSameLeader || vitals.clusterId !== inHeaders.clusterId || !this.isClusterFinal)
-      this.updateLeadershipHeaders(vitals);
-    const { leaving, level } = this.node.status;
-    if (level !== this.announcedLevel) {
-      this.announcedLevel = level;
-      this.common.set("X-Balsa-Supports", formatAnnouncement(level, this.limits));
-    }
-    if (leaving) this.common.set("Connection", "close");
+    const vitals = this.updateNodeHeaders();
+    if (this.node.status.leaving) this.common.set("Connection", "close");
     this.common.set("Content-Type", type);
     this.common.set("X-Balsa-Revision", `${revision ?? vitals.revision}`);
     const response = new Response(body, { status: status ?? 200, headers: this.common });
@@ -86,9 +88,25 @@ export class Replies {
     return response;
   }
 
+  private updateNodeHeaders(): NodeSummary {
+    const vitals = this.node.status.vitals();
+    const { inHeaders } = this;
+    const isSameLeader = vitals.term === inHeaders?.term && vitals.leaderId === inHeaders.leaderId;
+    if (!isSameLeader || vitals.clusterId !== inHeaders.clusterId || !this.isClusterFinal)
+      this.updateLeadershipHeaders(vitals);
+    const { level } = this.node.status;
+    if (level !== this.announcedLevel) {
+      this.announcedLevel = level;
+      this.nodeHeaders = null;
+      this.common.set("X-Balsa-Supports", formatAnnouncement(level, this.limits));
+    }
+    return vitals;
+  }
+
   private updateLeadershipHeaders(vitals: NodeSummary): void {
     const { clusterId, id, term, leaderId } = vitals;
     this.inHeaders = vitals;
+    this.nodeHeaders = null;
     // Clients pin the first cluster ID that they see, so one that may change must not be sent.
     this.isClusterFinal = !isProvisional(clusterId) && !this.node.status.isForming;
     if (this.isClusterFinal) this.common.set("X-Balsa-Cluster", clusterId);

@@ -1,0 +1,27 @@
+/** The interface for a `POST` whose request and response both stay open. */
+import type { ResponseHead } from "./transport";
+
+/** A duplex request is reported as idle after this time without traffic. */
+export const DUPLEX_IDLE_MS = 4_000;
+
+export interface DuplexListener {
+  onResponse(head: ResponseHead): void;
+  readonly onText: (text: string) => void;
+  onIdle(): void;
+  /** Called when the response has ended or the connection is lost. It can be called again. */
+  onClosed(cause: unknown): void;
+}
+
+/** Neither it nor its idle timer keeps the process alive. */
+export interface Duplex {
+  write(text: string): void;
+  /** Ends the request. The response continues. */
+  end(): void;
+  destroy(): void;
+}
+
+export interface DuplexTransport {
+  /** False if plain requests would pass through something that this bypasses, such as a mock. */
+  readonly reaches: (endpoint: string) => boolean;
+  open(url: string, headers: Readonly<Record<string, string>>, listener: DuplexListener): Duplex;
+}

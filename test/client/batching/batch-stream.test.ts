@@ -1,0 +1,220 @@
+/** The client's side of a batch stream, with a scripted stream in front of a real node. */
+import { expect, test } from "bun:test";
+import { createClient } from "../../../src/client";
+import { DUPLEX_IDLE_MS, type DuplexListener } from "../../../src/client/http/duplex";
+import { BATCH_RECHECK_MS, BATCH_STREAM_BYTES_MAX } from "../../../src/client/model/limits";
+import { FakeNetwork, failure } from "../fake-network";
+
+const BUSY_CALLS = 17;
+const STREAMED_REVISION = 1_000_000;
+const wayOf = ({ revision }) => (revision === STREAMED_REVISION ? "streamed" : "plain");
+const HEAD = {
+  ok: true,
+  status: 200,
+  headers: new Headers({ "content-type": "application/x-ndjson" }),
+};
+
+/** Responds to every line as if it were a successful `set`, unless it `isSilent`. */
+class ScriptedStream {
+  readonly lines: string[] = [];
+  state = "open";
+  isSilent = false;
+
+  constructor(
+    readonly headers: Readonly<Record<string, string>>,
+    readonly listener: DuplexListener,
+  ) {}
+
+  write(text: string) {
+    for (const line of text.split("\n").slice(0, -1)) {
+      const position = line === "" ? null : this.lines.push(line) - 1;
+      if (!this.isSilent) queueMicrotask(() => this.respond(position));
+    }
+  }
+  respond(position: number | null) {
+    const key = position === null ? null : JSON.parse(this.lines[position]).set;
+    const body = { key, revision: STREAMED_REVISION, term: 1, index: 1 };
+    const line = position === null ? "" : JSON.stringify({ position, status: 200, body });
+    this.listener.onText(`${line}\n`);
+  }
+  end() {
+    this.state = "ended";
+  }
+  destroy() {
+    this.state = "destroyed";
+  }
+}
+
+function start(options = {}) {
+  const network = new FakeNetwork();
+  const streams: ScriptedStream[] = [];
+  const duplex = {
+    isReaching: true,
+    reaches: () => duplex.isReaching,
+    open(_url, headers, listener) {
+      streams.push(new ScriptedStream(headers, listener));
+      return streams.at(-1);
+    },
+  };
+  const surroundings = { ...network.surroundings, duplex };
+  const client = createClient({ endpoints: ["a:1"], surroundings, ...options });
+  /** Returns the way that a `set` took. */
+  const set = async (value = "v", callOptions = {}) =>
+    wayOf(await network.settle(client.set("k", value, callOptions)));
+  const beBusy = async (calls = BUSY_CALLS) => {
+    for (let left = calls; left > 0; left--) await network.settle(client.get("absent"));
+  };
+  const open = async () => {
+    await beBusy();
+    streams[0].listener.onResponse(HEAD);
+    await null;
+    return streams[0];
+  };
+  return { beBusy, client, duplex, network, open, set, streams };
+}
+
+test("only a busy client opens a stream, with its token and the cluster's ID", async () => {
+  const { beBusy, network, streams } = start({ token: "secret" });
+  await beBusy(BUSY_CALLS - 1);
+  network.stop(DUPLEX_IDLE_MS);
+  await beBusy(BUSY_CALLS - 1);
+  expect(streams).toEqual([]);
+  await beBusy(1);
+  expect(streams[0].headers).toMatchObject({
+    authorization: "Bearer secret",
+    "x-balsa-cluster": network.backend.node.handle.status.vitals().clusterId,
+  });
+});
+
+test.each([
+  ["batching is off", { batching: false }, () => {}],
+  ["the program intercepts requests", {}, ({ duplex }) => (duplex.isReaching = false)],
+  [
+    "the node does not announce streams",
+    {},
+    ({ network }) =>
+      network.script("http://a:1", async (request) => {
+        const response = await network.backend.api.handle(request);
+        response.headers.set("x-balsa-supports", "level=6, max-txn-ops=9, max-request-bytes=9");
+        return response;
+      }),
+  ],
+])("opens no stream if %s", async (_, options, prepare) => {
+  const made = start(options);
+  prepare(made);
+  await made.beBusy(2 * BUSY_CALLS);
+  expect(made.streams).toEqual([]);
+});
+
+test("calls use plain requests until the node has echoed a line", async () => {
+  const { beBusy, set, streams } = start();
+  await beBusy();
+  const [stream] = streams;
+  expect(await set()).toBe("plain");
+  stream.isSilent = true;
+  stream.listener.onResponse(HEAD);
+  expect(await set()).toBe("plain");
+  stream.isSilent = false;
+  stream.respond(null);
+  expect(await set()).toBe("streamed");
+});
+
+test("a stream that is never answered is closed, and tried again much later", async () => {
+  const { beBusy, network, streams } = start();
+  await beBusy();
+  streams[0].listener.onIdle();
+  await beBusy();
+  expect(streams.map(({ state }) => state)).toEqual(["destroyed"]);
+  network.stop(BATCH_RECHECK_MS);
+  await beBusy();
+  expect(streams).toHaveLength(2);
+});
+
+test("large calls and leases use plain requests", async () => {
+  const { client, network, open, set } = start();
+  const stream = await open();
+  expect(await set("x".repeat(20_000))).toBe("plain");
+  await network.settle(client.set(`a//${"x".repeat(100)}`, "x".repeat(20_000)));
+  await network.settle(client.leases.grant(5_000));
+  expect([stream.lines.length, await set()]).toEqual([0, "streamed"]);
+});
+
+test.each([
+  ["is idle", ({ stream }) => stream.listener.onIdle()],
+  ["was suspended", ({ network }) => network.stop(DUPLEX_IDLE_MS)],
+  ["starts a mock", ({ duplex }) => (duplex.isReaching = false)],
+])("the stream ends when the program %s", async (_, act) => {
+  const made = start();
+  const stream = await made.open();
+  act({ ...made, stream });
+  expect([await made.set(), stream.state]).toEqual(["plain", "ended"]);
+});
+
+test("a stream is replaced before it reaches the body limit of a proxy", async () => {
+  const { open, set, streams } = start();
+  const stream = await open();
+  while ((await set("é".repeat(16_000))) === "streamed");
+  expect(Buffer.byteLength(stream.lines.join("\n"))).toBeLessThan(BATCH_STREAM_BYTES_MAX);
+  await set();
+  expect(streams.map(({ state }) => state)).toEqual(["ended", "open"]);
+});
+
+test("a write on a lost stream is retried with its idempotency key", async () => {
+  const { network, open, set } = start();
+  const stream = await open();
+  stream.isSilent = true;
+  void network.passes(10).then(() => stream.listener.onClosed(failure("ECONNRESET")));
+  expect(await set()).toBe("plain");
+  expect(network.keysSent.at(-1)).toBe(JSON.parse(stream.lines[0]).idempotency_key);
+});
+
+test.each([
+  ["is lost", ({ listener }) => listener.onClosed(failure("ECONNRESET")), "unknown"],
+  ["sends something else", ({ listener }) => listener.onText("<html>\n"), "unknown"],
+  ["times out", () => {}, "unknown"],
+  ["is ended by the node", ({ listener }) => listener.onText('{"end":{}}\n'), "not_applied"],
+])("if the stream %s and the node is gone, a write is %3$s", async (_, act, outcome) => {
+  const { network, open, set } = start();
+  const stream = await open();
+  stream.isSilent = true;
+  network.script("http://a:1", "refused");
+  void network.passes(10).then(() => act(stream));
+  await expect(set()).rejects.toMatchObject({ facts: { outcome } });
+  expect(stream.state).toBe("destroyed");
+});
+
+test.each([
+  ["timeout", () => ({ timeoutMs: 50 })],
+  [
+    "abort",
+    (network) => {
+      const controller = new AbortController();
+      void network.passes(50).then(() => controller.abort());
+      return { signal: controller.signal };
+    },
+  ],
+])(
+  "the %s of one call retires the stream, and another call still gets its outcome",
+  async (_, optionsOf) => {
+    const { client, network, open, set } = start();
+    const stream = await open();
+    stream.isSilent = true;
+    const given = client.set("a", 1, optionsOf(network)).catch(({ facts }) => facts.outcome);
+    await network.settle(network.passes(1));
+    const other = client.set("b", 1);
+    expect(await network.settle(given)).toBe("unknown");
+    expect([await set(), stream.state]).toEqual(["plain", "ended"]);
+    stream.respond(0);
+    stream.respond(1);
+    expect([wayOf(await other), stream.state]).toEqual(["streamed", "destroyed"]);
+  },
+);
+
+test("a client that learns on the stream that its node has become a follower looks for the leader", async () => {
+  const { network, open, set } = start({ endpoints: ["a:1", "b:1"] });
+  const stream = await open();
+  const headers = { "x-balsa-node": "1", "x-balsa-leader": "2", "x-balsa-term": "7" };
+  stream.listener.onText(`${JSON.stringify({ headers })}\n`);
+  for (let count = 0; count < 3; count++) await set();
+  expect(network.requests).toContain("http://b:1 GET /readyz");
+});
