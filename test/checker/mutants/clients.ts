@@ -44,7 +44,7 @@ const retryingInPart: Script = {
   },
 };
 
-/** A write on a batch stream is applied, and the stream breaks too late for a retry. */
+/** A write on a batch stream is applied, but the stream breaks, and no retry gets through. */
 const losingTheStream: Script = {
   seedsMax: 1,
   play({ kit, run }) {
@@ -57,14 +57,12 @@ const losingTheStream: Script = {
     programs.runOn(host, async () => {
       const client = programs.client(host, cluster.first);
       while (!isStreaming(client)) await client.get("key");
-      host.cut(cluster.first, ["toClient"]);
-      void host.sleep(200).then(() => {
-        host.resetConnections();
-        host.heal();
-      });
+      programs.network.isListening = () => false;
       await keyClients.check("streamer", txn, () => sendByRest(client, txn, 450));
     });
+    const { isListening } = programs.network;
     cluster.run(3000);
+    programs.network.isListening = isListening;
     keyClients.checkWrittenOnce();
   },
 };
