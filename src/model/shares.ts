@@ -96,6 +96,9 @@ export const BUDGETS = {
 } as const;
 export type BudgetName = keyof typeof BUDGETS;
 
+/** The kinds of long response, each of which has a budget for their number. */
+export type StreamKind = "watch" | "inspection" | "batch";
+
 export function budgetExhausted(
   name: BudgetName,
   capacity: number,

@@ -1,7 +1,7 @@
 /** The budgets of the streams that front ends keep open: their number, and their unread events. */
 import { RequestError, shuttingDown } from "../../model/errors";
 import { BATCH_STREAMS_MAX, INSPECTION_STREAMS_MAX, WATCH_STREAMS_MAX } from "../../model/limits";
-import type { Abort, BudgetUsage, Holder, Release } from "../../model/shares";
+import type { Abort, BudgetUsage, Holder, Release, StreamKind } from "../../model/shares";
 import { Budget, type Hold } from "../requests/budget";
 import type { Clock } from "../runtime/clock";
 
@@ -11,8 +11,6 @@ export const defaultStreamLimits = {
   watchBufferBytesMax: 256 * 1024 * 1024,
 };
 export type StreamLimits = Readonly<typeof defaultStreamLimits>;
-
-export type StreamKind = "watch" | "inspection" | "batch";
 
 export class StreamBudgets {
   readonly #slots: Readonly<Record<StreamKind, Budget>>;
@@ -40,7 +38,7 @@ export class StreamBudgets {
     };
   }
 
-  /** Ends the batch streams, which would delay a shutdown. The other kinds end with their source. */
+  /** Ends the batch streams, which would delay a shutdown. Other kinds end with their source. */
   stop(): void {
     for (const abort of this.#batchAborts) abort(shuttingDown());
   }

@@ -2,7 +2,7 @@
 
 import { Elysia } from "elysia";
 import type { NodeMonitor } from "../../actors/observe/node-monitor";
-import { type RequestError, shuttingDown } from "../../model/errors";
+import type { RequestError } from "../../model/errors";
 import type { Address } from "../../model/types";
 import type { Credentials, Service } from "../service/service";
 import { accessRoutes } from "./accounts/routes";
@@ -14,6 +14,7 @@ import { leaseRoutes } from "./coordination/lease-routes";
 import { lockRoutes } from "./coordination/lock-routes";
 import type { StaticFiles } from "./dashboard/assets";
 import { dashboardRoutes } from "./dashboard/routes";
+import { assertServing, authenticate } from "./http/admission";
 import {
   type CertificateName,
   isPublicRequest,
@@ -22,16 +23,10 @@ import {
 } from "./http/credentials";
 import { FallbackHandler } from "./http/fallback";
 import { handleCounted, isUncountedBody } from "./http/large-bodies";
-import { type AllowedOrigins, allowOrigin, OriginPolicy, urlPath } from "./http/origins";
+import { type AllowedOrigins, allowOrigin, OriginPolicy } from "./http/origins";
 import { schemaError, unwrapRequestError } from "./http/problem";
 import { Replies } from "./http/replies";
-import {
-  assertCluster,
-  assertUnambiguousQuery,
-  assertUtf8Url,
-  requestState,
-  withFullUrl,
-} from "./http/requests";
+import { assertUnambiguousQuery, assertUtf8Url, requestState, withFullUrl } from "./http/requests";
 import { basicRoutes } from "./keys/basic-routes";
 import { KeyController } from "./keys/controller";
 import { historyRoutes } from "./keys/history-routes";
@@ -90,18 +85,8 @@ export function createApi(service: Service, options: ApiOptions) {
   const addresses = () => [...options.apiAddresses, ...node.status.announcedApiAddresses()];
   const origins = new OriginPolicy(addresses, options.allowed);
 
-  /** Maps a rewritten request to the original, which Bun needs to look up the connection. */
-  const originals = new WeakMap<Request, Request>();
-  const keepOpen = (request: Request) =>
-    elysia.server?.timeout(originals.get(request) ?? request, 0);
-  const certificateName = (request: Request) =>
-    options.certificateName?.(originals.get(request) ?? request) ?? null;
-  const remoteAddress = (request: Request) =>
-    options.remoteAddress?.(originals.get(request) ?? request) ?? null;
-  const handleCopy = (request: Request, copy: Request): Promise<Response> => {
-    originals.set(copy, originals.get(request) ?? request);
-    return elysia.handle(copy);
-  };
+  const elysia = new Elysia({ normalize: false, strictPath: true });
+  const { credentialsOf, handleCopy, keepOpen } = connectionLookups(elysia, options);
 
   const finish = (context: RequestContext, response: Response): Response => {
     const { method, origin, route = "none", startedAtMs } = context;
@@ -130,28 +115,13 @@ export function createApi(service: Service, options: ApiOptions) {
       (error) => refuse(context, request, error),
     );
 
-  const assertServing = (request: Request): void => {
-    if (node.status.stopping && urlPath(request.url) !== "/livez") throw shuttingDown();
-    assertCluster(request.headers, node);
-  };
-  const authenticate = (request: Request, sent: Credentials) => {
-    const wasAccessConfigured = node.access.index > 0;
-    return wasAccessConfigured && !isPublicRequest(request) ? service.authenticate(sent) : sent;
-  };
   const batchRules: RequestRules = {
-    admission(request) {
-      const sent = new RequestCredentials(request, certificateName, remoteAddress);
-      return () => {
-        assertServing(request);
-        return authenticate(request, sent);
-      };
-    },
+    credentialsOf,
     refuse: toRefusal,
     count: (status, startedAtMs) =>
       metrics.observe("POST", "/v1/batch", status, (clock.nowMs() - startedAtMs) / 1_000),
   };
 
-  const elysia = new Elysia({ normalize: false, strictPath: true });
   const app = elysia
     .decorate(requestState)
     .onRequest(
@@ -159,12 +129,11 @@ export function createApi(service: Service, options: ApiOptions) {
         const { request } = context;
         context.startedAtMs = clock.nowMs();
         context.origin = origins.admit(request);
-        assertServing(request);
+        assertServing(service, request);
         // Bun's server replaces invalid UTF-8 in a URL, so check only its requests.
         if (elysia.server !== null) assertUtf8Url(request.url);
         assertUnambiguousQuery(request.url);
-        const sent = new RequestCredentials(request, certificateName, remoteAddress);
-        const credentials = authenticate(request, sent);
+        const credentials = authenticate(service, request, credentialsOf(request));
         if (credentials instanceof Promise) {
           const { origin, startedAtMs } = context;
           return resume({ method: request.method, origin, startedAtMs }, request, credentials);
@@ -216,6 +185,25 @@ export function createApi(service: Service, options: ApiOptions) {
   const api = app.use(openApiRoutes(app, replies, options.staticFiles));
   unrouted.setRoutes(api.routes);
   return api;
+}
+
+/** Returns the functions that need the connection of a request, even of a rewritten one. */
+function connectionLookups(elysia: Pick<Elysia, "handle" | "server">, options: ApiOptions) {
+  /** Maps a rewritten request to the original, which Bun needs to look up the connection. */
+  const originals = new WeakMap<Request, Request>();
+  const keepOpen = (request: Request) =>
+    elysia.server?.timeout(originals.get(request) ?? request, 0);
+  const certificateName = (request: Request) =>
+    options.certificateName?.(originals.get(request) ?? request) ?? null;
+  const remoteAddress = (request: Request) =>
+    options.remoteAddress?.(originals.get(request) ?? request) ?? null;
+  const handleCopy = (request: Request, copy: Request): Promise<Response> => {
+    originals.set(copy, originals.get(request) ?? request);
+    return elysia.handle(copy);
+  };
+  const credentialsOf = (request: Request) =>
+    new RequestCredentials(request, certificateName, remoteAddress);
+  return { credentialsOf, handleCopy, keepOpen };
 }
 
 /**

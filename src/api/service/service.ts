@@ -2,7 +2,6 @@
 
 import type { NodeHandle } from "../../actors/node-handle";
 import type { Clock } from "../../actors/runtime/clock";
-import type { StreamKind } from "../../actors/watches/stream-budgets";
 import { crashIfAssertionFailed } from "../../base/assert";
 import type { Metric } from "../../base/metric";
 import { invalidRequest, RequestError, type RequestErrorCode, timedOut } from "../../model/errors";
@@ -10,7 +9,7 @@ import { SMALL_BODY_BYTES_MAX, TIMEOUT_MS_DEFAULT } from "../../model/limits";
 import { getRequestRules } from "../../model/request-kinds";
 import { DEFAULT_REQUEST_LIMITS, type RequestLimits } from "../../model/request-limits";
 import type { ServiceKind, ServiceRequestOf, ServiceResponseOf } from "../../model/service-request";
-import type { Abort, Release } from "../../model/shares";
+import type { Abort, Release, StreamKind } from "../../model/shares";
 import { type AccountId, NO_ACCOUNT } from "../../model/types";
 import { Authenticator, type AuthenticatorOptions, type Credentials } from "./auth/authenticator";
 import {

@@ -6,6 +6,7 @@
  * response began. It is never repaired: after any trouble it retires, and another one replaces it.
  */
 
+import { utf8Length } from "../../base/bytes";
 import type { Attempts } from "../http/attempts";
 import type { Duplex, DuplexListener, DuplexTransport } from "../http/duplex";
 import type { FeatureSupport } from "../http/endpoint-support";
@@ -36,8 +37,6 @@ interface SentBatch {
   readonly listener: StreamedBatchListener;
   readonly release: () => void;
 }
-
-const NOT_ASCII = /[^\0-\x7f]/;
 
 export class BatchStream implements DuplexListener {
   state: "opening" | "open" | "retired" = "opening";
@@ -70,7 +69,7 @@ export class BatchStream implements DuplexListener {
   send(entries: BatchEntries, listener: StreamedBatchListener): boolean {
     const batch = new PendingBatch(this.attempts, entries);
     const text = batch.encode(this.timeout);
-    this.bytes += NOT_ASCII.test(text) ? 3 * text.length : text.length;
+    this.bytes += utf8Length(text);
     if (this.bytes > BATCH_STREAM_BYTES_MAX) {
       this.retire();
       return false;
@@ -95,8 +94,8 @@ export class BatchStream implements DuplexListener {
     this.state = "retired";
   }
 
-  onResponse({ headers, ok }: ResponseHead): void {
-    if (ok && headers.get("content-type") === JSON_LINES) this.duplex.write("\n");
+  onResponse(status: number, contentType: string | null): void {
+    if (status === 200 && contentType === JSON_LINES) this.duplex.write("\n");
     else this.retire();
   }
 

@@ -184,7 +184,7 @@ class Outcome implements ResponseHead {
   }
 }
 
-/** Returns a function that takes the pieces of a text, and calls `onLine` for each complete line. */
+/** Returns a function that takes the pieces of a text, and calls `onLine` for each whole line. */
 export function lineSplitter(onLine: (line: string) => void): (text: string) => void {
   let rest = "";
   return (text) => {

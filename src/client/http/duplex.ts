@@ -1,11 +1,10 @@
 /** The interface for a `POST` whose request and response both stay open. */
-import type { ResponseHead } from "./transport";
 
 /** A duplex request is reported as idle after this time without traffic. */
 export const DUPLEX_IDLE_MS = 4_000;
 
 export interface DuplexListener {
-  onResponse(head: ResponseHead): void;
+  onResponse(status: number, contentType: string | null): void;
   readonly onText: (text: string) => void;
   onIdle(): void;
   /** Called when the response has ended or the connection is lost. It can be called again. */

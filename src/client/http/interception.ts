@@ -1,4 +1,4 @@
-/** Detects whether `node:http` can be used, and what a program has put in the way of its requests. */
+/** Detects whether `node:http` can be used, and whether a program intercepts requests. */
 
 import { bun } from "../../base/bun";
 import { hasNodeModules, pageOrigin } from "./host";

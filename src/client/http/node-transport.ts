@@ -102,7 +102,7 @@ export function nodeDuplex(agentOptions: object): DuplexTransport["open"] {
       message.on<string>("data", listener.onText);
       message.on("error", (error) => listener.onClosed(error));
       message.on("end", () => listener.onClosed(new Error("the stream ended")));
-      listener.onResponse(new NodeResponse(message, message));
+      listener.onResponse(message.statusCode, message.headers["content-type"] ?? null);
     });
     outgoing.flushHeaders();
     return outgoing;

@@ -28,14 +28,14 @@ export function openDuplex(
         upload = controller;
       },
     });
-    const init = { method: "POST", headers, body, signal, duplex: "half" };
+    const init = { method: "POST", headers, body, signal, duplex: "half" } as const;
     signal.addEventListener("abort", () => upload?.error(signal.reason));
     const response = await api.handle(new Request(url, init));
     const reader = response.body?.getReader();
     const cancel = () => void reader?.cancel().catch(() => {});
     if (signal.aborted) cancel();
     signal.addEventListener("abort", cancel);
-    toListener(() => listener.onResponse(response));
+    toListener(() => listener.onResponse(response.status, response.headers.get("content-type")));
     const utf8 = new TextDecoder();
     for (let part = await reader?.read(); part?.done === false; part = await reader?.read()) {
       const text = utf8.decode(part.value, { stream: true });

@@ -8,11 +8,7 @@ import { FakeNetwork, failure } from "../fake-network";
 const BUSY_CALLS = 17;
 const STREAMED_REVISION = 1_000_000;
 const wayOf = ({ revision }) => (revision === STREAMED_REVISION ? "streamed" : "plain");
-const HEAD = {
-  ok: true,
-  status: 200,
-  headers: new Headers({ "content-type": "application/x-ndjson" }),
-};
+const HEAD = [200, "application/x-ndjson"] as const;
 
 /** Responds to every line as if it were a successful `set`, unless it `isSilent`. */
 class ScriptedStream {
@@ -66,7 +62,7 @@ function start(options = {}) {
   };
   const open = async () => {
     await beBusy();
-    streams[0].listener.onResponse(HEAD);
+    streams[0].listener.onResponse(...HEAD);
     await null;
     return streams[0];
   };
@@ -112,7 +108,7 @@ test("calls use plain requests until the node has echoed a line", async () => {
   const [stream] = streams;
   expect(await set()).toBe("plain");
   stream.isSilent = true;
-  stream.listener.onResponse(HEAD);
+  stream.listener.onResponse(...HEAD);
   expect(await set()).toBe("plain");
   stream.isSilent = false;
   stream.respond(null);
@@ -210,7 +206,7 @@ test.each([
   },
 );
 
-test("a client that learns on the stream that its node has become a follower looks for the leader", async () => {
+test("the client looks for the leader when the stream reports another one", async () => {
   const { network, open, set } = start({ endpoints: ["a:1", "b:1"] });
   const stream = await open();
   const headers = { "x-balsa-node": "1", "x-balsa-leader": "2", "x-balsa-term": "7" };

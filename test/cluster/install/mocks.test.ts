@@ -33,8 +33,10 @@ async function mock() {
 }
 if (when === "before") await mock();
 const client = (await import("@balsa/client")).createClient({ endpoints: [url] });
-const plainSets = async () =>
-  Number(/route="\\/set",status="200"} (\\d+)/.exec(await (await fetch(url + "/metrics")).text())?.[1] ?? 0);
+async function plainSets() {
+  const metrics = await (await fetch(url + "/metrics")).text();
+  return Number(/route="\\/set",status="200"} (\\d+)/.exec(metrics)?.[1] ?? 0);
+}
 const before = await plainSets();
 for (let count = 0; count < 200; count++) await client.set("real", count);
 const streamed = (await plainSets()) - before < 200;

@@ -13,6 +13,7 @@ import {
 } from "../../../model/limits";
 import type { Release } from "../../../model/shares";
 import type { CallOptions, Credentials, Service } from "../../service/service";
+import { assertServing, authenticate } from "../http/admission";
 import { toProblem } from "../http/problem";
 import type { Replies } from "../http/replies";
 import { type LineGroup, LineReader } from "./line-reader";
@@ -22,8 +23,8 @@ import type { BatchPace } from "./pace";
 
 /** What the API does for every request, and a stream repeats for each group. */
 export interface RequestRules {
-  /** Returns a function that checks the request as if it arrived now. It throws or rejects. */
-  admission(request: Request): () => Credentials | Promise<Credentials>;
+  /** Returns the credentials as they were sent, which can expire while a stream is open. */
+  credentialsOf(request: Request): Credentials;
   /** Returns the error for the client, and reports it to the node's log. */
   refuse(error: unknown, request: Request): RequestError;
   count(status: number, startedAtMs: number): void;
@@ -40,7 +41,7 @@ export class BatchStream {
   readonly body: ReadableStream<Uint8Array>;
   readonly #outcomes: OutcomeWriter;
   readonly #releaseSlot: Release;
-  readonly #admit: () => Credentials | Promise<Credentials>;
+  readonly #sentCredentials: Credentials;
   readonly #allowance = { bytes: BATCH_SMALL_RESULTS_BYTES_MAX };
   readonly #options: CallOptions;
   #positions = 0;
@@ -59,7 +60,7 @@ export class BatchStream {
     const { rules, service } = environment;
     if (service.node.status.leaving) throw shuttingDown();
     this.#releaseSlot = service.openStream(credentials, "batch", (error) => this.#end(error));
-    this.#admit = rules.admission(request);
+    this.#sentCredentials = rules.credentialsOf(request);
     this.#options = { timeoutMs, connection: request, allowance: this.#allowance };
     this.#outcomes = new OutcomeWriter(service.clock);
     this.body = this.#outcomes.stream({
@@ -107,7 +108,8 @@ export class BatchStream {
         this.#resumeReading = resolve;
       });
     }
-    const admitted = this.#admit();
+    assertServing(service, this.request);
+    const admitted = authenticate(service, this.request, this.#sentCredentials);
     const credentials = admitted instanceof Promise ? await admitted : admitted;
     if (this.#hasEnded) return;
     const refuse = (error: unknown) => rules.refuse(error, this.request);
