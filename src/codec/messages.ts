@@ -4,7 +4,8 @@
  * A message is one msgpack array: version, kind, envelope, and then the fields of its kind in the
  * order of the tables below. Log entries are sent as their encoded records.
  */
-import { Packr, RESET_BUFFER_MODE } from "msgpackr";
+// The main entry point also loads a native addon, which only decodes and cannot be bundled.
+import { Packr, RESET_BUFFER_MODE } from "msgpackr/pack";
 import {
   OUTCOMES,
   type Outcome,
