@@ -27,22 +27,26 @@ esac
 unset NODE_OPTIONS $(env | LC_ALL=C sed -n '/^BUN_RUNTIME_TRANSPILER_CACHE_PATH=/d
   s/^\(BUN_[A-Za-z0-9_]*\)=.*/\1/p')
 
-self=$0
+# Each program that this script starts delays every command, so the shell itself splits the paths.
+case $0 in
+  /*) self=$0 ;;
+  *) self=./$0 ;;
+esac
 while [ -L "$self" ]; do
   link=$(readlink "$self")
   case $link in
     /*) self=$link ;;
-    *) self=$(dirname "$self")/$link ;;
+    *) self=${self%/*}/$link ;;
   esac
 done
-source=$(CDPATH= cd "$(dirname "$self")" && pwd -P) || exit 1
+source=$(cd -P "${self%/*}" && pwd -P) || exit 1
 set -- --no-env-file --config=/dev/null \
   --tsconfig-override="$source/program/process/runtime-tsconfig.json" "$source/balsa.ts" "$@"
 
-case $(uname -s)-$(uname -m) in
-  Darwin-arm64) platform=darwin-aarch64 ;;
-  Darwin-*) platform=darwin-x64 ;;
-  *-aarch64 | *-arm64) platform=linux-aarch64 ;;
+case $(uname -sm) in
+  "Darwin arm64") platform=darwin-aarch64 ;;
+  Darwin*) platform=darwin-x64 ;;
+  *aarch64 | *arm64) platform=linux-aarch64 ;;
   *) platform=linux-x64 ;;
 esac
 for loader in /lib/ld-musl-*; do
@@ -52,8 +56,8 @@ done
 # Bun's install script moves the program from the platform's package into `bun`. Without that
 # script, as with pnpm or `--ignore-scripts`, `bun` holds only a placeholder.
 folder=$source
-while [ "$folder" != / ]; do
-  folder=$(dirname "$folder")
+while [ -n "$folder" ]; do
+  folder=${folder%/*}
   package=$folder/node_modules/bun
   [ -d "$package" ] || continue
   # With pnpm, `package` is a symbolic link, and `..` leads to the packages beside its target.
