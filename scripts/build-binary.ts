@@ -7,6 +7,7 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { allPageFiles, reportFiles } from "../src/program/pages/static-files";
+import { NODE_ENV } from "./build-program";
 import { sourceCommit } from "./source-commit";
 
 const root = join(import.meta.dir, "..");
@@ -29,6 +30,7 @@ try {
       ...["--bytecode", "--format=esm"],
       // Do not load settings from the working directory, which belongs to another project.
       ...["--no-compile-autoload-dotenv", "--no-compile-autoload-bunfig"],
+      ...["--define", `process.env.NODE_ENV=${NODE_ENV}`],
       ...["--define", `BUILD_COMMIT=${JSON.stringify(sourceCommit(root))}`],
       ...(target === null ? [] : [`--target=bun-${target}`]),
       ...[join(root, "src/balsa.ts"), ...files, "--outfile", file],

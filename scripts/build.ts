@@ -1,7 +1,7 @@
 /**
- * `npm run build` writes the package's entry points to `dist` as JavaScript with types. The client
- * in `dist/client` is also a standalone package. npm runs this after installing a clone and before
- * packing.
+ * `npm run build` writes the package's entry points to `dist` as JavaScript with types, and the
+ * bundle that an installed `balsa` runs. The client in `dist/client` is also a standalone package.
+ * npm runs this after installing a clone and before packing.
  */
 import {
   cpSync,
@@ -18,6 +18,7 @@ import type { BunPlugin } from "bun";
 import packageJson from "../package.json";
 import { allPageFiles } from "../src/program/pages/static-files";
 import { COMMIT_FILE } from "../src/program/process/version";
+import { buildProgram } from "./build-program";
 import { writeClientPackage } from "./client-package";
 import { runProgram } from "./run-program";
 import { sourceCommit } from "./source-commit";
@@ -142,7 +143,13 @@ async function build(hasTypeTools: boolean): Promise<void> {
     mkdirSync(join(root, "dist", entry), { recursive: true });
   }
   if (!hasTypeTools) console.warn("without the development dependencies dist gets no types");
-  await Promise.all([buildScripts(), buildPages(), buildApiTypes(), hasTypeTools && buildTypes()]);
+  await Promise.all([
+    buildScripts(),
+    buildProgram(root),
+    buildPages(),
+    buildApiTypes(),
+    hasTypeTools && buildTypes(),
+  ]);
   writeClientPackage(root);
 }
 

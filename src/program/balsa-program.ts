@@ -13,6 +13,7 @@ import { readLocation } from "./config/backup-config";
 import { API_DEFAULT, FLAGS, VARIABLES, withSingleNode } from "./config/config";
 import { describeIgnoredSettings, loadEnvFiles } from "./config/env-files";
 import { RECOVER_FLAGS } from "./config/flags";
+import { runNode } from "./node/run-node";
 import { listenForStop } from "./process/stop-signals";
 import { VERSION } from "./process/version";
 
@@ -60,11 +61,9 @@ export function runBalsa(args: readonly string[], inheritance: Inheritance): Pro
       loadReportTools: () => import("./pages/report"),
       run: async (args) => {
         handOver();
-        // Imported lazily, so that client commands start quickly.
-        const { main } = await import("../main");
         // Do not default to a single node if an ignored setting may have named a cluster.
         const mayRunAlone = args[0] !== "recover" && ignoredSettings().length === 0;
-        return main(mayRunAlone ? withSingleNode(args, process.env) : args);
+        return runNode(mayRunAlone ? withSingleNode(args, process.env) : args);
       },
     },
     signal: interrupted.signal,

@@ -160,6 +160,8 @@ test.each(Object.entries(INSTALLATIONS))(
     const app = createApplication(name);
     await install(app);
     const balsa = join(app, "node_modules/.bin/balsa");
+    // Without this file, only the bundle can run.
+    rmSync(join(app, "node_modules/balsa/src/program/start.ts"));
     expect(await run(app, balsa, "--version")).toStartWith(`${version}+`);
     await withNode(app, balsa, async (api) => {
       await expectClientWorks(app, "balsa", api);

@@ -6,9 +6,9 @@
  */
 
 import { assert } from "../../../src/base/assert";
-import { main } from "../../../src/main";
 import { textToKey } from "../../../src/model/key";
 import { DataDirectory } from "../../../src/platform/files";
+import { runNode } from "../../../src/program/node/run-node";
 import { KvProjection } from "../../../src/store/kv/kv-projection";
 import { KvState } from "../../../src/store/kv/kv-state";
 import { memoryOf } from "../../store/kv/memory-of";
@@ -83,4 +83,4 @@ KvState.prototype.put = function failing(id, item) {
   });
 };
 
-process.exitCode = await main(args);
+process.exitCode = await runNode(args);
