@@ -52,9 +52,9 @@ export const BATCH_SMALL_RESULTS_BYTES_MAX = 512 * 1024;
 /** The most batch streams on a node, and the maximum size of one line in a stream. */
 export const BATCH_STREAMS_MAX = 1_024;
 export const BATCH_STREAM_LINE_BYTES_MAX = 64 * 1024;
-/** A stream is not read while this many outcomes are unsent, or this many bytes are running. */
-export const BATCH_STREAM_PENDING_MAX = 4_096;
-export const BATCH_STREAM_PENDING_BYTES_MAX = 1024 * 1024;
+/** A stream is not read while this many outcomes are unsent, or their lines are this large. */
+export const BATCH_STREAM_PENDING_MAX = 1_024;
+export const BATCH_STREAM_PENDING_BYTES_MAX = 256 * 1024;
 
 /** Maximum number of keys and prefixes in one watch. */
 export const WATCH_SPANS_MAX = 128;

@@ -7,6 +7,7 @@ import type { Clock } from "../runtime/clock";
 
 export const defaultStreamLimits = {
   watchStreamsMax: WATCH_STREAMS_MAX,
+  batchStreamsMax: BATCH_STREAMS_MAX,
   /** The events that all watch streams have queued for clients that do not keep up. */
   watchBufferBytesMax: 256 * 1024 * 1024,
 };
@@ -21,7 +22,7 @@ export class StreamBudgets {
     this.#slots = {
       watch: new Budget("watch_streams", limits.watchStreamsMax, clock),
       inspection: new Budget("inspection_streams", INSPECTION_STREAMS_MAX, clock),
-      batch: new Budget("batch_streams", BATCH_STREAMS_MAX, clock),
+      batch: new Budget("batch_streams", limits.batchStreamsMax, clock),
     };
     this.#buffers = new Budget("watch_buffers", limits.watchBufferBytesMax, clock);
   }
@@ -59,6 +60,8 @@ export class StreamBudgets {
 
   usage(): readonly BudgetUsage[] {
     const { batch, inspection, watch } = this.#slots;
-    return [watch, this.#buffers, inspection, batch].map((budget) => budget.usage());
+    const usages = [watch, this.#buffers, inspection].map((budget) => budget.usage());
+    // A client without a batch stream uses plain requests, so nothing fails for lack of one.
+    return [...usages, { ...batch.usage(), isShort: false }];
   }
 }

@@ -1,19 +1,25 @@
 /**
  * One `POST /v1/batch?stream=true`, which carries the batches of a busy client.
  *
- * A proxy may buffer either direction, or stop forwarding the request once the response has begun.
- * So the stream takes no call until the node has echoed a blank line that was sent after its
- * response began. It is never repaired: after any trouble it retires, and another one replaces it.
+ * A proxy may buffer or delay either direction, or stop forwarding the request once the response
+ * has begun. So the stream takes no call until the node has promptly echoed a blank line that was
+ * sent after that. It is never repaired: after any trouble it retires, and another one replaces it.
  */
 
 import { utf8Length } from "../../base/bytes";
 import type { Attempts } from "../http/attempts";
 import type { Duplex, DuplexListener, DuplexTransport } from "../http/duplex";
 import type { FeatureSupport } from "../http/endpoint-support";
-import { errorFromException } from "../http/error-mapping";
+import {
+  type AttemptContext,
+  describeDisconnect,
+  errorFromException,
+  noResponseError,
+} from "../http/error-mapping";
 import type { ResponseHead } from "../http/transport";
 import { isObject } from "../model/checks";
-import { BATCH_STREAM_BYTES_MAX } from "../model/limits";
+import type { ClientError } from "../model/errors";
+import { BATCH_LENGTH_MAX, BATCH_OPERATIONS_MAX, BATCH_STREAM_BYTES_MAX } from "../model/limits";
 import {
   type BatchEntries,
   JSON_LINES,
@@ -32,19 +38,33 @@ export interface StreamedBatchListener {
 
 interface SentBatch {
   readonly batch: PendingBatch;
-  /** The position after its last operation. */
-  readonly end: number;
+  /** The position of its first operation. */
+  readonly start: number;
+  readonly bytesBefore: number;
+  readonly sentAtMs: number;
   readonly listener: StreamedBatchListener;
   readonly release: () => void;
 }
+
+/**
+ * Lines wait for those before them, so the stream holds no more than one full batch, and takes no
+ * call while an earlier one is this late. A request of its own then costs little in comparison.
+ */
+const LATE_MS = 50;
+/** HAProxy lets the kernel hold each part for 200 ms. On a slow link, a stream saves little. */
+const ECHO_MS_MAX = 100;
+/** Proxies limit the duration of a request, some to 15 s. */
+const LIFETIME_MS = 10_000;
 
 export class BatchStream implements DuplexListener {
   state: "opening" | "open" | "retired" = "opening";
   readonly onText = lineSplitter((line) => this.receive(line));
   private readonly duplex: Duplex;
   private readonly support: FeatureSupport;
+  private readonly openedAtMs: number;
   /** The batches with attempts that still wait, in the order sent. */
   private readonly sent: SentBatch[] = [];
+  private echoDueAtMs = 0;
   private positions = 0;
   private bytes = 0;
   /** The node's headers, which it sends again when they change. */
@@ -58,54 +78,77 @@ export class BatchStream implements DuplexListener {
     readonly clusterId: string,
     private readonly timeout: string,
   ) {
+    this.openedAtMs = attempts.runtime.nowMs();
     this.support = attempts.supportOf(endpoint).batchStream;
+    // Until the echo arrives, so that a stream that never opens is not tried again at once.
     this.support.record("refused");
     const headers = { "content-type": JSON_LINES, "x-balsa-cluster": clusterId };
     const url = `${endpoint}/v1/batch?stream=true&timeout=${timeout}`;
     this.duplex = transport.open(url, headers, this);
   }
 
-  /** Returns false, and retires, if the stream has no capacity left for these entries. */
+  /** Returns false if the entries need a request of their own. */
   send(entries: BatchEntries, listener: StreamedBatchListener): boolean {
+    const sentAtMs = this.attempts.runtime.nowMs();
+    const [oldest] = this.sent;
+    const end = this.positions + entries.length;
+    if (
+      oldest &&
+      (sentAtMs - oldest.sentAtMs > LATE_MS || end - oldest.start > BATCH_OPERATIONS_MAX)
+    ) {
+      return false;
+    }
     const batch = new PendingBatch(this.attempts, entries);
     const text = batch.encode(this.timeout);
-    this.bytes += utf8Length(text);
-    if (this.bytes > BATCH_STREAM_BYTES_MAX) {
+    const bytes = this.bytes + utf8Length(text);
+    if (oldest && bytes - oldest.bytesBefore > BATCH_LENGTH_MAX) return false;
+    if (bytes > BATCH_STREAM_BYTES_MAX || sentAtMs - this.openedAtMs > LIFETIME_MS) {
       this.retire();
       return false;
     }
-    this.positions += entries.length;
-    const sent = { batch, end: this.positions, listener, release: listener.track() };
+    const { bytes: bytesBefore, positions: start } = this;
+    const sent = { batch, bytesBefore, listener, release: listener.track(), sentAtMs, start };
     this.sent.push(sent);
+    this.positions = end;
+    this.bytes = bytes;
     this.duplex.write(text);
-    // The connection may be dead. The other calls on it keep their own timeouts.
-    batch.watch((hasTimedOut) => {
-      if (hasTimedOut) this.support.record("refused");
-      this.retire();
-      if (batch.isSettled) this.remove(sent);
-    });
+    batch.watch((hasTimedOut) => this.onGivenUp(sent, hasTimedOut));
     return true;
   }
 
-  /** Takes no more calls, and closes once no attempt waits for it. */
+  /** Takes no more calls. The node ends the response after the remaining outcomes. */
   retire(): void {
     if (this.state === "open") this.duplex.end();
-    else if (this.sent.length === 0) this.duplex.destroy();
+    if (this.state === "opening") this.duplex.destroy();
     this.state = "retired";
   }
 
   onResponse(status: number, contentType: string | null): void {
+    this.echoDueAtMs = this.attempts.runtime.nowMs() + ECHO_MS_MAX;
     if (status === 200 && contentType === JSON_LINES) this.duplex.write("\n");
     else this.retire();
   }
 
   onIdle(): void {
+    if (this.state === "retired" && this.sent.length === 0) this.duplex.destroy();
     this.retire();
   }
 
   onClosed(cause: unknown): void {
+    this.fail((tried) => noResponseError(tried, describeDisconnect(cause)));
+  }
+
+  /** The connection may be dead. The other calls on it keep their own timeouts. */
+  private onGivenUp(sent: SentBatch, hasTimedOut: boolean): void {
+    if (hasTimedOut) this.support.record("refused");
+    this.retire();
+    if (sent.batch.isSettled) this.remove(sent);
+    if (this.sent.length === 0) this.duplex.destroy();
+  }
+
+  private fail(errorOf: (tried: AttemptContext) => ClientError): void {
     if (this.sent.length > 0) this.support.record("refused");
-    this.close((attempt) => attempt.settle(errorFromException(cause, attempt.tried)));
+    this.close(({ settle, tried }) => settle(errorOf(tried)));
   }
 
   private receive(line: string): void {
@@ -116,11 +159,12 @@ export class BatchStream implements DuplexListener {
       else if (isObject(facts) && "end" in facts) this.onEnd(facts.end);
       else this.onOutcome(facts);
     } catch (thrown) {
-      this.onClosed(thrown);
+      this.fail((tried) => errorFromException(thrown, tried));
     }
   }
 
   private onEcho(): void {
+    if (this.attempts.runtime.nowMs() > this.echoDueAtMs) this.retire();
     if (this.state !== "opening") return;
     this.state = "open";
     this.support.record("works");
@@ -139,14 +183,14 @@ export class BatchStream implements DuplexListener {
 
   private onOutcome(facts: unknown): void {
     const outcome = parseOutcome(facts);
-    const sent = this.sent.find(({ end }) => outcome.position < end);
+    const sent = this.sent.findLast(({ start }) => start <= outcome.position);
     if (sent === undefined) return;
-    const { batch, end } = sent;
+    const { batch, start } = sent;
     // The node has checked the cluster ID, but the client also learns from this who leads.
     if (this.head !== null && !batch.hasOutcome) {
       batch.otherCluster = this.attempts.cluster.checkResponse(this.head, this.endpoint);
     }
-    batch.receive(outcome.position - (end - batch.size), outcome);
+    batch.receive(outcome.position - start, outcome);
     if (batch.isSettled) this.remove(sent);
   }
 
@@ -154,7 +198,6 @@ export class BatchStream implements DuplexListener {
     this.sent.splice(this.sent.indexOf(sent), 1);
     sent.batch.stopWatching();
     sent.release();
-    if (this.state === "retired" && this.sent.length === 0) this.duplex.destroy();
   }
 
   private close(resolve: (attempt: PendingAttempt, listener: StreamedBatchListener) => void): void {

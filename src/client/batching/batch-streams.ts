@@ -43,10 +43,19 @@ export class BatchStreams {
     }
     const { batches, batchStream } = attempts.supportOf(endpoint);
     const isSupported = batchStream.isAnnounced && !batchStream.isMissing && !batches.isMissing;
-    activity.stream =
-      isWanted && isSupported && id !== null
-        ? new BatchStream(attempts, transport, endpoint, id, serverTimeout(attemptMs))
-        : null;
+    activity.stream = null;
+    if (!isWanted || !isSupported || id === null) return null;
+    try {
+      activity.stream = new BatchStream(
+        attempts,
+        transport,
+        endpoint,
+        id,
+        serverTimeout(attemptMs),
+      );
+    } catch {
+      // It counts as refused, like any other stream that does not open.
+    }
     return null;
   }
 }

@@ -53,10 +53,6 @@ export class PendingBatch {
     this.pendingCount = entries.length;
   }
 
-  get size(): number {
-    return this.entries.length;
-  }
-
   get isSettled(): boolean {
     return this.pendingCount === 0;
   }

@@ -23,13 +23,17 @@ interface HttpModule {
 }
 interface OutgoingMessage {
   on(event: "error", listener: (error: unknown) => void): void;
-  on(event: "close" | "timeout", listener: () => void): void;
-  on(event: "socket", listener: (socket: { unref(): void }) => void): void;
+  on(event: "close", listener: () => void): void;
+  on(event: "socket", listener: (socket: Socket) => void): void;
   on(event: "response", listener: (message: IncomingMessage) => void): void;
   flushHeaders(): void;
   write(text: string): void;
   end(body?: unknown): void;
   destroy(error?: unknown): void;
+}
+interface Socket {
+  on(event: "timeout", listener: () => void): void;
+  unref(): void;
 }
 interface IncomingMessage extends Readable {
   readonly statusCode: number;
@@ -94,8 +98,11 @@ export function nodeDuplex(agentOptions: object): DuplexTransport["open"] {
       // A proxy that compresses the response would hold lines back.
       headers: { ...DEFAULT_HEADERS, "accept-encoding": "identity", ...headers },
     });
-    outgoing.on("socket", (socket) => socket.unref());
-    outgoing.on("timeout", () => listener.onIdle());
+    outgoing.on("socket", (socket) => {
+      socket.unref();
+      // The request would report only the first timeout.
+      socket.on("timeout", () => listener.onIdle());
+    });
     outgoing.on("error", (error) => listener.onClosed(error));
     outgoing.on("response", (message) => {
       message.setEncoding("utf8");

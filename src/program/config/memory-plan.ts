@@ -50,6 +50,7 @@ export function planMemory(limitBytes: number, quotaBytes: number | null): Memor
       downloadBytesMax: scale(defaultLimits.downloadBytesMax, 16),
       watchBytesMax: scale(defaultLimits.watchBytesMax, 12),
       watchBufferBytesMax: scale(defaultLimits.watchBufferBytesMax, 16),
+      batchStreamsMax: scale(defaultLimits.batchStreamsMax, 4 * MiB),
       watchCacheBytes: scale(watchCacheBytes, 64),
       window: { ...window, bytesMax: scale(window.bytesMax, 128) },
     },

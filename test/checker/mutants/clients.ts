@@ -10,7 +10,6 @@ import { clientError } from "../../../src/client/http/error-mapping";
 import { isClientError } from "../../../src/client/model/errors";
 import { textToKey } from "../../../src/model/key";
 import { NO_LEASE } from "../../../src/model/types";
-import { socketError } from "../../../src/simulation/clients/client-connection";
 import { isStreaming } from "../../support/client-tuning";
 import { LEASE_KEPT, RESPONSES, WATCH_ADVANCES } from "../check-names";
 import { checkClientFailover, type NodeFailure } from "../liveness/client-progress";
@@ -165,13 +164,13 @@ export const clientMutants: readonly Mutant[] = [
     source: "ours",
     caughtBy: [RESPONSES],
     patches: (countCall) => [
-      replace<BatchStream["onClosed"]>(
+      replace<BatchStream["fail"]>(
         BatchStream.prototype,
-        "onClosed",
-        (onClosed) =>
+        "fail",
+        (fail) =>
           function (this: BatchStream) {
             countCall();
-            onClosed.call(this, socketError("ECONNREFUSED"));
+            fail.call(this, (tried) => clientError("timeout", tried, NOT_APPLIED));
           },
       ),
     ],

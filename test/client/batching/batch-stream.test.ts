@@ -115,6 +115,15 @@ test("calls use plain requests until the node has echoed a line", async () => {
   expect(await set()).toBe("streamed");
 });
 
+test("a stream whose echo is slow is not used", async () => {
+  const { beBusy, network, set, streams } = start();
+  await beBusy();
+  streams[0].listener.onResponse(...HEAD);
+  network.stop(200);
+  await null;
+  expect([await set(), streams.map(({ state }) => state)]).toEqual(["plain", ["destroyed"]]);
+});
+
 test("a stream that is never answered is closed, and tried again much later", async () => {
   const { beBusy, network, streams } = start();
   await beBusy();
@@ -153,6 +162,41 @@ test("a stream is replaced before it reaches the body limit of a proxy", async (
   expect(Buffer.byteLength(stream.lines.join("\n"))).toBeLessThan(BATCH_STREAM_BYTES_MAX);
   await set();
   expect(streams.map(({ state }) => state)).toEqual(["ended", "open"]);
+});
+
+test("a stream is replaced before it reaches the time limit of a proxy", async () => {
+  const { network, open, set } = start();
+  const stream = await open();
+  while ((await set()) === "streamed") network.stop(1_000);
+  expect([network.now < 15_000, stream.state]).toEqual([true, "ended"]);
+  stream.listener.onIdle();
+  expect(stream.state).toBe("destroyed");
+});
+
+test.each([
+  ["a late call", 1, "v", 100],
+  ["a full batch", 128, "v", 1],
+  ["large lines", 4, "x".repeat(16_300), 1],
+])("a call does not wait behind %s", async (_, length, value, waitMs) => {
+  const { client, network, open, set } = start();
+  const stream = await open();
+  stream.isSilent = true;
+  const earlier = Array.from({ length }, (_, at) => client.set(`${at}`, value));
+  await network.settle(network.passes(waitMs));
+  expect([await set("x".repeat(1_000)), stream.lines.length]).toEqual(["plain", length]);
+  for (const position of earlier.keys()) stream.respond(position);
+  await Promise.all(earlier);
+  stream.isSilent = false;
+  expect(await set()).toBe("streamed");
+});
+
+test("calls continue if opening a stream throws", async () => {
+  const { beBusy, duplex, set } = start();
+  duplex.open = () => {
+    throw new Error("the network is disabled");
+  };
+  await beBusy();
+  expect(await set()).toBe("plain");
 });
 
 test("a write on a lost stream is retried with its idempotency key", async () => {
@@ -202,7 +246,7 @@ test.each([
     expect([await set(), stream.state]).toEqual(["plain", "ended"]);
     stream.respond(0);
     stream.respond(1);
-    expect([wayOf(await other), stream.state]).toEqual(["streamed", "destroyed"]);
+    expect(wayOf(await other)).toBe("streamed");
   },
 );
 

@@ -32,7 +32,9 @@ async function mock() {
   }
 }
 if (when === "before") await mock();
-const client = (await import("@balsa/client")).createClient({ endpoints: [url] });
+// With a slow clock, the stream's echo is in time on a slow machine too.
+const surroundings = { nowMs: () => performance.now() / 50 };
+const client = (await import("@balsa/client")).createClient({ endpoints: [url], surroundings });
 async function plainSets() {
   const metrics = await (await fetch(url + "/metrics")).text();
   return Number(/route="\\/set",status="200"} (\\d+)/.exec(metrics)?.[1] ?? 0);

@@ -31,7 +31,7 @@ export class LineReader {
   }
 
   /**
-   * Returns the next complete lines, up to the limits of a small batch, or null if there are none.
+   * Returns the next complete lines, or null. Together they are no larger than one line may be.
    * Throws at a line that is too long or not UTF-8, once the lines before it have been returned.
    */
   take(): LineGroup | null {

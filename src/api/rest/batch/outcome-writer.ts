@@ -49,6 +49,11 @@ export class OutcomeWriter {
     return this.#running + this.#small.length + this.#large.length;
   }
 
+  /** Whether outcomes wait for a client that has not taken the previous chunk. */
+  get isBlocked(): boolean {
+    return this.#hasUnsent && this.#writer?.isWritable === false;
+  }
+
   get hasSmallUnsent(): boolean {
     return this.#small.length > 0;
   }

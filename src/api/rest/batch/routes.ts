@@ -16,7 +16,7 @@ import { runOperation } from "./operations";
 import { OutcomeWriter } from "./outcome-writer";
 import { BatchPace } from "./pace";
 import { BatchOperation, BatchOutcome, BatchQuery } from "./schemas";
-import { BatchStream, type RequestRules } from "./stream";
+import { OpenBatch, type RequestRules } from "./stream";
 
 const JSON_LINES = "application/x-ndjson";
 const WHOLE = { type: JSON_LINES } as const;
@@ -75,7 +75,7 @@ export function batchRoutes(service: Service, replies: Replies, rules: RequestRu
   const openStream = ({ credentials, query, request }: WriteRequest): Response => {
     assertNoWriteHeaders(request.headers);
     assertUncompressed(request);
-    const stream = new BatchStream(environment, request, credentials, readTimeoutMs(query.timeout));
+    const stream = new OpenBatch(environment, request, credentials, readTimeoutMs(query.timeout));
     return replies.body(stream.body, STREAMED);
   };
   return new Elysia({ normalize: false }).decorate(requestState).post(

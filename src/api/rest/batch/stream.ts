@@ -37,7 +37,7 @@ export interface StreamEnvironment {
   readonly pace: BatchPace;
 }
 
-export class BatchStream {
+export class OpenBatch {
   readonly body: ReadableStream<Uint8Array>;
   readonly #outcomes: OutcomeWriter;
   readonly #releaseSlot: Release;
@@ -45,7 +45,9 @@ export class BatchStream {
   readonly #allowance = { bytes: BATCH_SMALL_RESULTS_BYTES_MAX };
   readonly #options: CallOptions;
   #positions = 0;
-  #runningBytes = 0;
+  /** The size of the lines whose outcomes are unwritten, and of those among them that have run. */
+  #pendingBytes = 0;
+  #completedBytes = 0;
   #sentHeaders = "";
   #hasEnded = false;
   #resumeReading: (() => void) | null = null;
@@ -59,7 +61,7 @@ export class BatchStream {
   ) {
     const { rules, service } = environment;
     if (service.node.status.leaving) throw shuttingDown();
-    this.#releaseSlot = service.openStream(credentials, "batch", (error) => this.#end(error));
+    this.#releaseSlot = service.openStream(credentials, "batch", (error) => this.#evict(error));
     this.#sentCredentials = rules.credentialsOf(request);
     this.#options = { timeoutMs, connection: request, allowance: this.#allowance };
     this.#outcomes = new OutcomeWriter(service.clock);
@@ -115,13 +117,13 @@ export class BatchStream {
     const refuse = (error: unknown) => rules.refuse(error, this.request);
     const batch = { service, credentials, options: this.#options, refuse };
     let running = lines.length;
-    this.#runningBytes += bytes;
+    this.#pendingBytes += bytes;
     this.#outcomes.expect(running);
     for (const line of lines) {
       const position = this.#positions++;
       void runOperation(batch, line).then((outcome) => {
         if (--running === 0) {
-          this.#runningBytes -= bytes;
+          this.#completedBytes += bytes;
           rules.count(200, startedAtMs);
         }
         this.#outcomes.add(position, outcome);
@@ -132,7 +134,7 @@ export class BatchStream {
   get #isFull(): boolean {
     return (
       this.#outcomes.pending >= BATCH_STREAM_PENDING_MAX ||
-      this.#runningBytes >= BATCH_STREAM_PENDING_BYTES_MAX
+      this.#pendingBytes >= BATCH_STREAM_PENDING_BYTES_MAX
     );
   }
 
@@ -144,9 +146,19 @@ export class BatchStream {
   }
 
   #onWritten(): void {
-    // The results of a client that does not read soon count as large, and can then be dropped.
-    if (!this.#outcomes.hasSmallUnsent) this.#allowance.bytes = BATCH_SMALL_RESULTS_BYTES_MAX;
+    if (!this.#outcomes.hasSmallUnsent) {
+      // Without this refill, the results of a client that does not read soon count as large.
+      this.#allowance.bytes = BATCH_SMALL_RESULTS_BYTES_MAX;
+      this.#pendingBytes -= this.#completedBytes;
+      this.#completedBytes = 0;
+    }
     this.#resumeReading?.();
+  }
+
+  /** A client that does not read would never get the `end` line, and keep its memory. */
+  #evict(reason: RequestError): void {
+    if (this.#outcomes.isBlocked) this.#outcomes.abort();
+    else this.#end(reason);
   }
 
   #end(reason: RequestError | null): void {

@@ -129,12 +129,12 @@ describe("POST /v1/batch?stream=true", () => {
   test("stops reading from a client that does not read, and continues when it does", async () => {
     const { api, node } = testApi();
     const stream = await openStream(api);
-    const count = 2 * BATCH_STREAM_PENDING_MAX;
+    const count = 4 * BATCH_STREAM_PENDING_MAX;
     stream.send(...times(count, { get: "a", consistency: "stale" }));
     await until(() => node.reads.length >= BATCH_STREAM_PENDING_MAX);
     await turns(20);
     // The response body holds a few chunks of outcomes too.
-    expect(node.reads.length).toBeLessThan(1.5 * BATCH_STREAM_PENDING_MAX);
+    expect(node.reads.length).toBeLessThan(3 * BATCH_STREAM_PENDING_MAX);
     for (let left = count; left > 0; left--) expect((await stream.next()).status).toBe(404);
   });
 
@@ -149,6 +149,16 @@ describe("POST /v1/batch?stream=true", () => {
     expect(node.seen("txn")).toHaveLength(lines);
     resolve();
     for (let left = 2 * lines; left > 0; left--) expect((await stream.next()).status).toBe(200);
+  });
+
+  test("counts long keys until they are sent, and drops their client at a shutdown", async () => {
+    const made = testApi();
+    const stream = await openStream(made.api);
+    stream.send(...times(100, { get: "k".repeat(50_000), consistency: "stale" }));
+    await turns(20);
+    expect(made.node.reads.length).toBeLessThan(20);
+    await made.node.simulated.running.actor.handOver();
+    expect((await budgetOf(made, "batch_streams")).used).toBe(0);
   });
 
   test("counts unread results as large responses, and frees them at a disconnect", async () => {
