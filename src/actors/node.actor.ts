@@ -124,6 +124,7 @@ export class NodeActor {
    * or after `handOverTimeoutMs`.
    */
   handOver(): Promise<void> {
+    this.#options.watch?.stopping?.("shutdown");
     this.handle.status.leaving = true;
     this.parts.watches.stop();
     this.parts.streams.stop();
@@ -302,6 +303,7 @@ export class NodeActor {
   #leave(why: string): void {
     if (this.#hasLeft) return;
     this.#hasLeft = true;
+    this.#options.watch?.stopping?.("removed");
     const { nodeId } = this.#options.identity;
     this.#options.onRemoved(
       `node ${nodeId} was removed from the cluster (${why}): its data directory can no longer be ` +

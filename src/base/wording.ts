@@ -1,4 +1,4 @@
-/** Formats durations, lists and counts for use in sentences. */
+/** Formats durations, sizes, lists and counts for use in sentences. */
 
 const SECOND_MS = 1_000;
 const MINUTE_MS = 60 * SECOND_MS;
@@ -30,3 +30,11 @@ export const formatNodes = (ids: Iterable<number>): string => {
 /** Formats a count with its noun, such as "1 entry" or "2 entries". */
 export const formatCount = (count: number, one: string, more: string): string =>
   `${count} ${count === 1 ? one : more}`;
+
+const BYTE_UNITS = ["bytes", "KiB", "MiB", "GiB", "TiB"];
+
+/** Formats a rounded size, such as "612 bytes" or "1.5 MiB". */
+export function formatBytes(bytes: number): string {
+  const power = Math.min(Math.floor(Math.log2(Math.max(1, bytes)) / 10), BYTE_UNITS.length - 1);
+  return `${Number((bytes / 1024 ** power).toFixed(1))} ${BYTE_UNITS[power]}`;
+}

@@ -183,6 +183,7 @@ export class Enrollment {
         this.#startNode(effect.admission);
         break;
       case "stopNode":
+        this.#node?.watch?.stopping?.("rejoining");
         this.#node = null;
         this.#options.stopNode(() => this.#onNodeStopped());
         break;

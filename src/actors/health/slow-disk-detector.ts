@@ -30,6 +30,12 @@ export interface SlowDiskDetectorOptions {
 /** Syncs this long are rare events, so fewer of them suffice and they are reported for longer. */
 export const LONG_SYNC = { ms: 1_000, samplesToWarn: 2, ttlMs: 60_000 };
 
+/** From the start of a slow sync until the end of a later one, on the monotonic clock. */
+export interface SlowSyncs {
+  readonly fromMs: number;
+  readonly toMs: number;
+}
+
 const notSampled = () => {};
 
 export class SlowDiskDetector {
@@ -47,6 +53,8 @@ export class SlowDiskDetector {
   #slowMs: number | null = null;
   /** Monotonic time at which the last sample completed. */
   #sampledMs = Number.NEGATIVE_INFINITY;
+  /** The latest slow samples that the disk did not recover between, or null before the first. */
+  slowSyncs: SlowSyncs | null = null;
 
   constructor(options: SlowDiskDetectorOptions) {
     this.#options = options;
@@ -80,8 +88,12 @@ export class SlowDiskDetector {
     return () => {
       clock.clearTimeout(this.#timer);
       this.#sample = null;
+      const wasSlow = this.slowMs !== null;
       this.#sampledMs = clock.nowMs();
       const syncMs = this.#sampledMs - beganMs;
+      const continues = wasSlow || (this.#slowMs === null && this.#opposingSamples > 0);
+      const fromMs = (continues ? this.slowSyncs?.fromMs : undefined) ?? beganMs;
+      if (sample.isSlow) this.slowSyncs = { fromMs, toMs: this.#sampledMs };
       this.#longSamples = sample.isSlow && syncMs >= LONG_SYNC.ms ? this.#longSamples + 1 : 0;
       if (sample.isSlow) this.#onSlow(syncMs);
       else this.#onFast();

@@ -4,6 +4,9 @@
  */
 import type { Address, NodeId } from "../../model/types";
 
+/** The reason with which a dial fails if the machine is up, but nothing listens on the port. */
+export const CONNECTION_REFUSED = "connection refused";
+
 /** Who the other end claims to be. A node has an ID once it is a member, and may have a name. */
 export interface NodeClaim {
   readonly nodeId?: NodeId | undefined;

@@ -1,26 +1,26 @@
 /**
  * Records what no statechart shows as transitions: blocked writes, the health of the disk, pauses,
- * gaps between commits and replaced members. Every run starts healthy, and a healthy node records
- * nothing. The reasons contain no keys.
+ * gaps between commits, replaced members and the intent to stop. Every run starts healthy. The
+ * reasons contain no keys.
  */
 
 import { configurationOf } from "../../machines/raft/context";
 import { termAt } from "../../machines/raft/log-shape";
 import type { RaftContext } from "../../machines/raft/types";
 import {
-  commitGapReason,
-  pausedReason,
-  QUOTA_REJECTS,
-  REJECTION_HOLD_MS,
-  replacedReason,
-  withQuotaUsage,
-} from "../../model/conditions";
+  because,
+  type Explanation,
+  type SpokenCause,
+  type StopCode,
+  type TransitionCause,
+} from "../../model/causes";
+import { type DiskState, REJECTION_HOLD_MS } from "../../model/conditions";
 import { type LogIndex, membersOf, type NodeId, type Term } from "../../model/types";
-import { formatBytes } from "../runtime/phrases";
+import { formatBytes, QUOTA_REJECTS } from "../runtime/phrases";
 import { remainingQuotaBytes } from "../writes/memory-quota";
 import type { TransitionFields } from "./machine-tracker";
-import { type ClockAnomaly, describeJump } from "./stall-detector";
-import { diagnoseDisk } from "./why/disk";
+import type { ClockAnomaly } from "./stall-detector";
+import { diagnoseDisk, diskStallMs } from "./why/disk";
 import type { ProgressInputs, QuotaRejection } from "./why/evidence";
 import { explainWrites, type WritesCode } from "./why/writes";
 
@@ -66,26 +66,35 @@ export class Conditions {
   sample(inputs: ConditionInputs): void {
     const { context, disk, quota } = inputs.diagnostics;
     const { says, state } = diagnoseDisk(inputs);
-    this.#enter("disk", state, says, disk.durableIndex);
-    const writes = this.#diagnoseWrites(inputs);
-    const isAboutQuota = writes.code === "quota_full" || this.#states.writes === "quota_full";
-    const reason =
-      isAboutQuota && quota !== null
-        ? withQuotaUsage(writes.says, formatBytes(quota.dataBytes), formatBytes(quota.quotaBytes))
-        : writes.says;
-    if (this.#enter("writes", writes.code, reason, context.commitIndex)) {
-      this.#isWaiting = WAITING.has(writes.code);
+    if (state !== this.#states.disk) {
+      const cause = diskCause(state, inputs);
+      this.#enter("disk", state, { cause, reason: says }, disk.durableIndex);
     }
+    const { code, says: reason } = this.#diagnoseWrites(inputs);
+    if (code === this.#states.writes) return;
+    const isAboutQuota = code === "quota_full" || this.#states.writes === "quota_full";
+    const cause = writesCause(code, inputs, isAboutQuota);
+    const usage =
+      isAboutQuota && quota !== null
+        ? `; the data uses ${formatBytes(quota.dataBytes)} of ${formatBytes(quota.quotaBytes)}`
+        : "";
+    this.#enter("writes", code, { cause, reason: reason + usage }, context.commitIndex);
+    this.#isWaiting = WAITING.has(code);
   }
 
   onClockAnomaly({ amountMs, kind }: ClockAnomaly): void {
-    if (kind === "paused") this.#note("process", "paused", pausedReason(amountMs), null);
-    else this.#note("process", "clock.jumped", describeJump(amountMs), null);
+    const ms = Math.round(amountMs);
+    if (kind === "paused") this.#note("process", "paused", { kind, ms }, null);
+    else this.#note("process", "clock.jumped", { kind: "clock_set", ms }, null);
+  }
+
+  onStopping(code: StopCode): void {
+    this.#note("process", "stopping", { kind: "stopping", code }, null);
   }
 
   /**
-   * Records the time between two commits if an election or a wait lay between them. It is called
-   * after every step of Raft, so it allocates nothing otherwise.
+   * Records the first commit of a term or after a wait, with the time since the previous one. It is
+   * called after every step of Raft, so it allocates nothing otherwise.
    */
   onRaftStep({ commitIndex, currentTerm, log }: RaftContext): void {
     if (commitIndex === this.#commitIndex) return;
@@ -95,8 +104,10 @@ export class Conditions {
     // Learning of an earlier leader's commits does not show that the new one can commit.
     if (isStart || (isNewTerm && termAt(log, commitIndex) !== currentTerm)) return;
     const nowMs = this.nowMs();
-    if (this.#commitTerm !== null && (isNewTerm || this.#isWaiting)) {
-      this.#note("commits", "resumed", commitGapReason(nowMs - this.#committedMs), commitIndex);
+    if (isNewTerm || this.#isWaiting) {
+      const ms = this.#commitTerm === null ? 0 : Math.round(nowMs - this.#committedMs);
+      const kind = isNewTerm ? "first_commit" : "resumed";
+      this.#note("commits", "resumed", { kind, ms }, commitIndex);
     }
     this.#commitTerm = currentTerm;
     this.#committedMs = nowMs;
@@ -116,7 +127,10 @@ export class Conditions {
       this.record({
         ...{ machine: `member/${id}`, from: null, event: "replaced", to: "member" },
         index: context.configurations.at(-1)?.index ?? null,
-        reason: replacedReason(name, oldId, id),
+        cause: { kind: "replaced", node: oldId },
+        reason:
+          `node ${id} replaces node ${oldId} under the name ${name}, ` +
+          "with a new data directory",
       });
     }
   }
@@ -136,17 +150,47 @@ export class Conditions {
     return isRejecting ? { code: "quota_full", says: QUOTA_REJECTS } : writes;
   }
 
-  /** Returns whether the state has changed. */
-  #enter(machine: "writes" | "disk", to: string, reason: string, index: LogIndex): boolean {
+  #enter(machine: "writes" | "disk", to: string, why: Explanation, index: LogIndex): void {
     const from = this.#states[machine];
-    if (from === to) return false;
     this.#states[machine] = to;
-    this.record({ machine, from, event: "sampled", to, index, reason });
-    return true;
+    this.record({ machine, from, event: "sampled", to, index, ...why });
   }
 
-  /** Records an event that is only noticed once it is over. */
-  #note(machine: string, event: string, reason: string, index: LogIndex | null): void {
-    this.record({ machine, from: "running", event, to: "running", index, reason });
+  /** Records an event that changes no state. */
+  #note(machine: string, event: string, cause: SpokenCause, index: LogIndex | null): void {
+    this.record({ machine, from: "running", event, to: "running", index, ...because(cause) });
   }
+}
+
+/** A disk is reported as slow, and as fast again, only several syncs after the change. */
+function diskCause(state: DiskState, inputs: ProgressInputs): TransitionCause | null {
+  const { disk, nowMs } = inputs.diagnostics;
+  if (state === "stalled") return { kind: "stalled", age: Math.round(diskStallMs(inputs)) };
+  if ((state !== "slow" && state !== "ok") || disk.slowSyncs === null) return null;
+  const age = Math.round(nowMs - (state === "slow" ? disk.slowSyncs.fromMs : disk.slowSyncs.toMs));
+  return { kind: "syncs", ms: Math.round(disk.slowSyncMs ?? 0), age };
+}
+
+function writesCause(
+  code: WritesCode,
+  { diagnostics, stalledForMs }: ProgressInputs,
+  isAboutQuota: boolean,
+): TransitionCause | null {
+  const { alarms, peers, quorum, quota, stalledMs } = diagnostics;
+  if (code === "alarm") {
+    const isCorrupt = alarms.some(({ kind }) => kind === "corrupt");
+    return { kind: "alarm", code: isCorrupt ? "corrupt" : "no_space" };
+  }
+  if (code === "no_quorum") {
+    const silences = peers.filter(({ voter }) => voter).map(({ silenceMs }) => silenceMs ?? 0);
+    // The leader itself is the first voter of a quorum.
+    const age = silences.sort((a, b) => a - b)[quorum.needed - 2] ?? 0;
+    return { kind: "stalled", age: Math.round(age) };
+  }
+  if (code === "not_durable" || code === "not_committed" || code === "apply_stalled")
+    return { kind: "stalled", age: Math.round(Math.max(stalledForMs("commit"), stalledMs)) };
+  if (!isAboutQuota || quota === null) return null;
+  const state = quota.state === "full" ? "full" : "rejecting";
+  const sizes = { bytes: quota.dataBytes, quota: quota.quotaBytes };
+  return { kind: "quota", code: code === "quota_full" ? state : "free", ...sizes };
 }

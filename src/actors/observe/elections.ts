@@ -1,6 +1,7 @@
 /** Records the most recent election and its cause, as observed by this node. */
 
 import type { RaftContext } from "../../machines/raft/types";
+import { describeCause, isSpoken, OWN_VOICE } from "../../model/causes";
 import type { NodeId, Term } from "../../model/types";
 import type { Clock } from "../runtime/clock";
 import type { Transition } from "./transitions";
@@ -36,7 +37,7 @@ export class Elections {
     const hasLeader = transition?.to === "follower.leased" || leaderId === id;
     // The first reason is the cause. Later transitions are part of the election itself.
     if (transition !== null && transition.from !== null && !hasLeader)
-      this.#cause ??= transition.reason;
+      this.#cause ??= withSubject(transition);
     if (leaderId !== this.#leaderId || currentTerm !== this.#term)
       this.#recordLeader(context, transition);
     // Once there is a leader, the recorded cause does not apply to later elections.
@@ -50,7 +51,9 @@ export class Elections {
     if (leaderId === null || this.last?.term === currentTerm) return;
     const leads =
       leaderId === id
-        ? `this node ${transition?.reason ?? `was elected in term ${currentTerm}`}`
+        ? transition
+          ? withSubject(transition)
+          : `this node was elected in term ${currentTerm}`
         : `node ${leaderId} was elected in term ${currentTerm}`;
     this.last = {
       term: currentTerm,
@@ -70,12 +73,13 @@ export class Elections {
     if (votedFor === null) return "; this node did not vote in that election";
     return this.#cause === null
       ? `; this node voted for node ${votedFor}`
-      : `, because ${withSubject(this.#cause)}`;
+      : `, because ${this.#cause}`;
   }
 }
 
-/** Adds the subject "this node" to a reason that starts with a verb. */
-const withSubject = (reason: string): string =>
-  /^(accepts|had|received|installed|lost|transfers|voted|won) /.test(reason)
-    ? `this node ${reason}`
-    : reason;
+/** A reason omits the subject if that is this node. */
+function withSubject({ cause, reason }: Transition): string {
+  if (!cause || !isSpoken(cause)) return reason;
+  const detail = reason.slice(describeCause(cause).length);
+  return describeCause(cause, { ...OWN_VOICE, subject: "this node " }) + detail;
+}

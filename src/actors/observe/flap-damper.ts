@@ -39,7 +39,7 @@ export class FlapDamper {
     if (bucket.held === null && hasSpareToken(bucket, atMs)) return this.#spend(bucket, fields);
     if (bucket.held === null) {
       const reason = `changes too often to record each change; the latest: ${fields.reason}`;
-      this.#spend(bucket, { ...fields, event: FLAPPING, to: FLAPPING, reason });
+      this.#spend(bucket, { ...fields, event: FLAPPING, to: FLAPPING, cause: null, reason });
     }
     bucket.held = { last: fields, atMs, count: (bucket.held?.count ?? 0) + 1 };
     return null;
@@ -57,7 +57,8 @@ export class FlapDamper {
         const steady = `steady for ${duration(nowMs - held.atMs)} after ${changes}`;
         const reason = `${steady}; the last: ${held.last.reason}`;
         bucket.held = null;
-        this.#spend(bucket, { ...held.last, from: FLAPPING, event: "steady", reason });
+        // The times in a cause are relative to its record, which this one is not.
+        this.#spend(bucket, { ...held.last, from: FLAPPING, event: "steady", cause: null, reason });
       }
     }
   }

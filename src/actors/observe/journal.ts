@@ -1,34 +1,36 @@
 /**
- * Persists transitions across restarts in two segment files. The files are never synced, and
- * reading stops at the first damaged record. An I/O error disables the journal but does not stop
- * the node.
+ * Persists transitions across restarts, and a sign of life that dates a crash. The files are synced
+ * in the background with each sign, and nothing waits for that. An I/O error disables the journal
+ * but does not stop the node.
  */
 
-import { ByteReader, MalformedError } from "../../codec/byte-reader";
-import { encodeRecordPayload, RECORD_HEADER_BYTES } from "../../codec/byte-writer";
-import { packFields, unpackFields } from "../../codec/field-types";
-import { nodeId, term } from "../../model/types";
-import { encodePreamble, hasPreamble, PREAMBLE_BYTES } from "../../store/directory/data-files";
+import { concatBytes } from "../../base/bytes";
+import { STALL_SAMPLE_MS } from "../../model/conditions";
 import type { File, FileSystem } from "../../store/ports";
 import type { Clock } from "../runtime/clock";
 import type { Logger } from "../runtime/logger";
+import {
+  encodeTransition,
+  JOURNAL_SEGMENT_BYTES_MAX,
+  joinSegments,
+  LATEST_FILE,
+  readSegment,
+  SEGMENT_HEAD,
+  type Segment,
+  segmentNames,
+  segmentNumber,
+} from "./journal-files";
 import type { Transition } from "./transitions";
 
-/** Size limit of a segment, which holds about as many transitions as are kept in memory. */
-export const JOURNAL_SEGMENT_BYTES_MAX = 512 * 1024;
-/** The current segment and the previous one. */
-const SEGMENTS_KEPT = 2;
-const NAME = /^journal-\d{1,15}$/;
-const segmentNumber = (name: string): number => Number(name.slice("journal-".length));
-
-/** Selects the segments from the files of a data directory, oldest first. */
-export const segmentNames = (files: readonly string[]): readonly string[] =>
-  files.filter((name) => NAME.test(name)).sort((a, b) => segmentNumber(a) - segmentNumber(b));
+/** The interval between signs of life while entries commit or states change, and otherwise. */
+export const SIGN_INTERVAL_MS = { busy: 1_000, idle: 5_000 } as const;
+/** Each power failure can end a segment early, so several short ones are kept. */
+export const SEGMENTS_MAX = 8;
 
 interface JournalOptions {
   /** The node's data directory, which the caller has already locked. */
   readonly files: FileSystem;
-  readonly clock: Pick<Clock, "defer">;
+  readonly clock: Pick<Clock, "defer" | "nowMs">;
   readonly logger: Logger;
   readonly segmentBytesMax?: number;
 }
@@ -36,13 +38,24 @@ interface JournalOptions {
 export class Journal {
   readonly #options: JournalOptions;
   readonly #segmentBytesMax: number;
-  #loaded: Transition[] = [];
-  /** The open segment. Null before the first record and when the journal is disabled. */
+  #loaded: readonly Transition[] = [];
+  /** The open segment. Null if the next record begins a new one. */
   #file: File | null = null;
+  /** The size of each segment by its number, oldest first. */
+  readonly #sizes = new Map<number, number>();
   #number = 0;
-  #end = 0;
-  #pending: Uint8Array[] = [];
+  #pending: Transition[] = [];
+  /** Whether no more records are appended. Signs of life need no space, so they continue. */
   #isDisabled = false;
+  #hasUnsyncedRecords = false;
+  #latestFile: File | null = null;
+  /** The newest transition that could not be appended. */
+  #unwritten: Transition | null = null;
+  #sign = { atMs: Number.NEGATIVE_INFINITY, commitIndex: -1, intervalMs: 0 };
+  /** How long the syncs of the previous sign took. */
+  #syncMs = 0;
+  /** The files to close when the current syncs have completed. Null if there are none. */
+  #closing: File[] | null = null;
 
   /** Loads the existing segments. Never throws: an error disables the journal. */
   constructor(options: JournalOptions) {
@@ -60,145 +73,165 @@ export class Journal {
 
   /** Queues a transition, which is written at the end of this event loop iteration. */
   add(transition: Transition): void {
-    if (this.#isDisabled) return;
-    this.#pending.push(encodeTransition(transition));
-    if (this.#pending.length === 1) this.#options.clock.defer(() => this.#flush());
+    if (this.#pending.push(transition) === 1) this.#options.clock.defer(() => this.#flush());
+  }
+
+  /**
+   * Stores a sign of life if one is due and the previous one is durable. `createSign` gets the time
+   * within which the next one will be durable. Call it every `STALL_SAMPLE_MS`.
+   */
+  sample(commitIndex: number, createSign: (withinMs: number) => Transition): void {
+    const atMs = this.#options.clock.nowMs();
+    const isBusy = commitIndex !== this.#sign.commitIndex || this.#hasUnsyncedRecords;
+    const dueMs = this.#sign.atMs + (isBusy ? SIGN_INTERVAL_MS.busy : this.#sign.intervalMs);
+    // Timers can be slightly early.
+    if (this.#closing !== null || atMs < dueMs - STALL_SAMPLE_MS / 2) return;
+    const intervalMs = isBusy ? SIGN_INTERVAL_MS.busy : SIGN_INTERVAL_MS.idle;
+    this.#sign = { atMs, commitIndex, intervalMs };
+    this.#flush();
+    this.#writeLatest(createSign(Math.round(intervalMs + STALL_SAMPLE_MS + 2 * this.#syncMs)));
+    const files = [this.#hasUnsyncedRecords ? this.#file : null, this.#latestFile];
+    this.#hasUnsyncedRecords = false;
+    this.#closing = [];
+    this.#sync(files.filter((file) => file !== null));
   }
 
   /** Flushes pending records and ignores any that are added later. */
   close(): void {
     this.#flush();
+    if (this.#unwritten !== null) this.#writeLatest(this.#unwritten);
     this.#isDisabled = true;
-    this.#file?.close();
-    this.#file = null;
+    this.#closeSegment();
+    this.#closeFile(this.#latestFile);
+    this.#latestFile = null;
   }
 
   #flush(): void {
-    if (this.#isDisabled) return;
-    const records = this.#pending;
+    const transitions = this.#pending;
     this.#pending = [];
-    this.#disableOnError(() => this.#write(records));
+    if (!this.#isDisabled)
+      this.#disableOnError(() => this.#append(transitions.map(encodeTransition)));
+    if (this.#isDisabled) this.#unwritten = transitions.at(-1) ?? this.#unwritten;
   }
 
-  #write(records: readonly Uint8Array[]): void {
-    for (const record of records) {
-      if (this.#file === null || this.#end + record.length > this.#segmentBytesMax) this.#roll();
-      const file = this.#file;
-      if (file === null) return;
-      file.write(this.#end, record);
-      this.#end += record.length;
+  /** Writes the records that fit into one segment together. */
+  #append(records: Uint8Array[]): void {
+    const size = (): number => this.#sizes.get(this.#number) ?? 0;
+    const fit = (bytes: number): boolean => size() + bytes <= this.#segmentBytesMax;
+    while (records[0] !== undefined) {
+      const file = (fit(records[0].length) ? this.#file : null) ?? this.#roll();
+      let bytes = 0;
+      const excess = records.findIndex(({ length }, at) => {
+        bytes += length;
+        return at > 0 && !fit(bytes);
+      });
+      const batch = concatBytes(records.splice(0, excess === -1 ? records.length : excess));
+      file.write(size(), batch);
+      this.#sizes.set(this.#number, size() + batch.length);
+      this.#hasUnsyncedRecords = true;
     }
+  }
+
+  #writeLatest(transition: Transition): void {
+    try {
+      this.#latestFile?.write(0, concatBytes([SEGMENT_HEAD, encodeTransition(transition)]));
+    } catch {
+      this.#discardLatest();
+    }
+  }
+
+  /** A sign of life that is no longer renewed would date a crash too early. */
+  #discardLatest(): void {
+    if (this.#latestFile === null) return;
+    this.#closeFile(this.#latestFile);
+    this.#latestFile = null;
+    this.#disableOnError(() => this.#options.files.remove(LATEST_FILE));
+  }
+
+  #sync([file, ...others]: readonly File[]): void {
+    if (file === undefined) {
+      const closing = this.#closing ?? [];
+      this.#closing = null;
+      this.#syncMs = this.#options.clock.nowMs() - this.#sign.atMs;
+      for (const retired of closing) this.#closeFile(retired);
+      return;
+    }
+    file.startDataSync((error) => {
+      if (error !== null && file === this.#latestFile) this.#discardLatest();
+      this.#sync(others);
+    });
+  }
+
+  /** A descriptor must not be reused while a sync may still refer to it. */
+  #closeFile(file: File | null): void {
+    if (file === null) return;
+    if (this.#closing === null) this.#disableOnError(() => file.close());
+    else this.#closing.push(file);
+  }
+
+  #closeSegment(): void {
+    const file = this.#file;
+    this.#file = null;
+    this.#closeFile(file);
+  }
+
+  #read(file: File, name: string): Segment | null {
+    const bytes = file.read(0, Math.min(file.size(), this.#segmentBytesMax));
+    return readSegment(bytes, this.#options.files.describe(name));
   }
 
   #open(): void {
     const { files } = this.#options;
-    for (const name of this.#segments()) {
+    const segments = segmentNames(files.list()).map((name) => {
+      this.#closeSegment();
       const file = files.open(name, { create: false });
-      const bytes = file.read(0, Math.min(file.size(), this.#segmentBytesMax));
-      const read = readSegment(bytes, files.describe(name));
-      // A segment that follows a damaged one may repeat transitions that are already loaded.
-      const last = this.#loaded.at(-1)?.seq ?? 0;
-      this.#loaded.push(...(read?.transitions.filter(({ seq }) => seq > last) ?? []));
-      this.#file?.close();
       this.#file = file;
       this.#number = segmentNumber(name);
-      // After damage, the next record begins a new segment.
-      this.#end = read?.end === file.size() ? read.end : Number.POSITIVE_INFINITY;
-    }
+      this.#sizes.set(this.#number, file.size());
+      const segment = this.#read(file, name);
+      if (segment?.end !== file.size() || segment.isEarlierFormat) this.#closeSegment();
+      return segment;
+    });
+    if (files.exists(LATEST_FILE)) this.#latestFile = files.open(LATEST_FILE, { create: false });
+    const latest = this.#latestFile && this.#read(this.#latestFile, LATEST_FILE);
+    const { last, recorded } = joinSegments(segments, latest);
+    this.#loaded = last === null ? recorded : [...recorded, last];
+    if (last !== null) this.add(last);
+    if (this.#file !== null && latest !== null) return;
+    // After a rollback, it can hold a record that does not continue the segments.
+    this.#latestFile ??= files.open(LATEST_FILE, { create: true });
+    if (last === null) this.#latestFile.write(0, new Uint8Array(SEGMENT_HEAD.length));
+    if (this.#file === null) this.#roll();
+    files.syncDirectory();
   }
 
-  #roll(): void {
+  /** Keeps the previous segment, and those before it that fit into the size of one. */
+  #roll(): File {
     const { files } = this.#options;
-    this.#file?.close();
-    this.#file = null;
+    this.#closeSegment();
+    let keptBytes = 0;
+    for (const [at, [number, bytes]] of [...this.#sizes].reverse().entries()) {
+      keptBytes += bytes;
+      if (at === 0 || (keptBytes <= this.#segmentBytesMax && at < SEGMENTS_MAX - 1)) continue;
+      files.remove(`journal-${number}`);
+      this.#sizes.delete(number);
+    }
     this.#number += 1;
-    const old = this.#segments().filter(
-      (name) => segmentNumber(name) <= this.#number - SEGMENTS_KEPT,
-    );
-    for (const name of old) files.remove(name);
-    this.#file = files.open(`journal-${this.#number}`, { create: true });
-    this.#file.write(0, SEGMENT_HEAD);
-    this.#end = SEGMENT_HEAD.length;
-  }
-
-  #segments(): readonly string[] {
-    return segmentNames(this.#options.files.list());
+    const file = files.open(`journal-${this.#number}`, { create: true });
+    this.#file = file;
+    file.write(0, SEGMENT_HEAD);
+    this.#sizes.set(this.#number, SEGMENT_HEAD.length);
+    return file;
   }
 
   #disableOnError(work: () => void): void {
     try {
       work();
     } catch (error) {
+      if (this.#isDisabled) return;
       this.#isDisabled = true;
-      this.#pending = [];
-      this.#file = null;
       const message = "the transition journal is disabled until the next restart";
       this.#options.logger("warn", message, { why: String(error) });
     }
-  }
-}
-
-const FORMAT = { magic: "BALSATRN", version: 1 } as const;
-/** Maximum length of a machine, state or event name, in UTF-16 code units. */
-const NAME_LENGTH_MAX = 256;
-/** Longer reasons are truncated. A reason can quote text from a peer or the OS. */
-export const REASON_LENGTH_MAX = 1024;
-
-/** The header of a segment file. */
-export const SEGMENT_HEAD: Uint8Array = encodePreamble(FORMAT);
-
-export function encodeTransition(transition: Transition): Uint8Array {
-  const { event, from, index, machine, monotonicMs, node, reason, seq, term, to, wallMs } =
-    transition;
-  const truncated = reason.slice(0, REASON_LENGTH_MAX).toWellFormed();
-  const fields = [seq, node, machine, from, event, to];
-  return encodeRecordPayload(packFields([...fields, term, index, truncated, monotonicMs, wallMs]));
-}
-
-/**
- * Returns the transitions before the first damaged record, and the offset at which they end.
- * Returns null if the file is not a segment of this format version.
- */
-export function readSegment(bytes: Uint8Array, path: string) {
-  try {
-    if (!hasPreamble(bytes, FORMAT, path)) return null;
-  } catch {
-    // A newer version wrote this segment. The journal is only diagnostic, so skip it.
-    return null;
-  }
-  const reader = new ByteReader("log", bytes);
-  const transitions: Transition[] = [];
-  let end = PREAMBLE_BYTES;
-  while (reader.checkRecord(end) === "intact") {
-    const next = reader.recordEnd(end);
-    const transition = decode(bytes.subarray(end + RECORD_HEADER_BYTES, next));
-    if (transition === null || transition.seq <= (transitions.at(-1)?.seq ?? 0)) break;
-    transitions.push(transition);
-    end = next;
-  }
-  return { transitions, end };
-}
-
-function decode(payload: Uint8Array): Transition | null {
-  try {
-    const reader = unpackFields(payload, "transition");
-    const transition: Transition = {
-      seq: reader.positive(),
-      node: nodeId(reader.positive()),
-      machine: reader.text(NAME_LENGTH_MAX),
-      from: reader.nil() ? null : reader.text(NAME_LENGTH_MAX),
-      event: reader.text(NAME_LENGTH_MAX),
-      to: reader.nil() ? null : reader.text(NAME_LENGTH_MAX),
-      term: term(reader.integer()),
-      index: reader.nil() ? null : reader.integer(),
-      reason: reader.text(REASON_LENGTH_MAX),
-      monotonicMs: reader.integer(),
-      wallMs: reader.integer(),
-    };
-    reader.end();
-    return transition;
-  } catch (error) {
-    if (error instanceof MalformedError) return null;
-    throw error;
   }
 }

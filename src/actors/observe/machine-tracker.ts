@@ -1,4 +1,5 @@
 /** Tracks one state machine and records its state changes. */
+import type { Explanation } from "../../model/causes";
 import type { Cause } from "../runtime/machine-watch";
 import type { Transition } from "./transitions";
 
@@ -30,8 +31,8 @@ export type JsonFields = Readonly<Record<string, unknown>>;
 export interface MachineDescriber<Context, Event> {
   /** Returns the name that the statechart uses for the triggering event. */
   event(change: StateChange<Context, Event>): string;
-  /** Returns one sentence in Raft terminology, without a final period. */
-  reason(change: StateChange<Context, Event>): string;
+  /** Returns the cause, or only a sentence in Raft terminology, without a final period. */
+  reason(change: StateChange<Context, Event>): Explanation | string;
   /** Returns the log index that the transition concerns, if any. */
   index(context: Context): number | null;
   /** Returns the fields of the context that `/v1/inspect` shows. */
@@ -43,10 +44,8 @@ export interface MachineDescriber<Context, Event> {
 }
 
 /** The fields of a transition that a tracker supplies. The recorder adds the rest. */
-export type TransitionFields = Pick<
-  Transition,
-  "machine" | "from" | "event" | "to" | "index" | "reason"
->;
+export type TransitionFields = Pick<Transition, "machine" | "from" | "event" | "to" | "index"> &
+  Explanation;
 
 interface TrackOptions<Context, Event> {
   readonly machine: string;
@@ -108,7 +107,8 @@ export class MachineTracker<Context, Event> {
       describer.index(after),
       describer.reason(change),
     ];
-    const transition = record({ machine, from, event, to, index, reason });
+    const explanation = typeof reason === "string" ? { cause: null, reason } : reason;
+    const transition = record({ machine, from, event, to, index, ...explanation });
     this.#last = { to, seq: transition?.seq ?? null, context: after };
     return transition;
   }
@@ -118,7 +118,7 @@ export class MachineTracker<Context, Event> {
     const from = this.#last?.to ?? null;
     const { machine, record, describer } = this.#options;
     const index = this.#state && describer.index(this.#state.context);
-    if (from !== null) record({ machine, from, event, to: null, index, reason });
+    if (from !== null) record({ machine, from, event, to: null, index, cause: null, reason });
   }
 
   describe(): JsonFields {

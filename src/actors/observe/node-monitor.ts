@@ -119,6 +119,7 @@ export class NodeMonitor {
         const spaceRejections = this.requests.writes.failedWith("out_of_space");
         this.#recorder.sample({ ...this.#progress(diagnostics), spaceRejections }, anomaly);
         this.#load.sample(diagnostics.context.commitIndex);
+        journal?.sample(diagnostics.context.commitIndex, (ms) => this.#recorder.signOfLife(ms));
       },
     });
     this.#live = new LiveSampler({
@@ -145,6 +146,11 @@ export class NodeMonitor {
   start(): void {
     this.#stallDetector.start();
     this.#deletedFiles.start();
+  }
+
+  /** Closes all streams, so that the client ports can drain while the node still runs. */
+  closeStreams(): void {
+    this.#watchers.end();
   }
 
   /** Records why the node stopped, then closes all streams and the journal. Idempotent. */

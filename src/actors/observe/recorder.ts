@@ -15,6 +15,7 @@ import type {
   SnapshotterContext,
   SnapshotterEvent,
 } from "../../machines/snapshots/snapshotter-setup";
+import { because, type CauseKind, type StopCode } from "../../model/causes";
 import type { NodeId, Term } from "../../model/types";
 import type { Clock } from "../runtime/clock";
 import type { Cause, MachineWatch, RaftState, TimingWatch } from "../runtime/machine-watch";
@@ -40,6 +41,8 @@ import type { QuotaRejection } from "./why/evidence";
 
 /** The machines that can flap. Roles, members and snapshots are always recorded. */
 const DAMPED = /^(link|acceptance|replicator|writes|disk|process|commits)\b/;
+/** These occur once per term or run, and an incident report relies on finding them. */
+const UNDAMPED: readonly CauseKind[] = ["first_commit", "stopping"];
 
 export interface RecorderOptions {
   readonly node: NodeId;
@@ -119,6 +122,16 @@ export class Recorder implements MachineWatch {
     this.#damper.settle();
   }
 
+  stopping(code: StopCode): void {
+    this.#conditions.onStopping(code);
+  }
+
+  /** Returns the next transition without recording it. Another one follows within `ms`. */
+  signOfLife(ms: number): Transition {
+    const states = { machine: "process", from: "running", event: "alive", to: "running" };
+    return this.#complete({ ...states, index: null, ...because({ kind: "alive", ms }) });
+  }
+
   /** Records how the node stopped, so that the next run can report it. */
   end(event: ExitEvent, reason: string): void {
     const { state } = this.#raft;
@@ -128,8 +141,10 @@ export class Recorder implements MachineWatch {
 
   raft(state: RaftState, cause: Cause<RaftEvent>): string | null {
     const { context } = state;
+    // A follower can go from one leader to the next without leaving its state.
+    const isNewLeader = context.currentTerm !== this.#term && context.leaderId !== null;
     this.#term = context.currentTerm;
-    const transition = this.#raft.observe(state, cause);
+    const transition = this.#raft.observe(state, cause, isNewLeader);
     this.#elections.observe(context, transition);
     this.#trackMembership(context, cause);
     if (recoveryState(context.lostEntries) !== this.#recovery.path)
@@ -171,7 +186,8 @@ export class Recorder implements MachineWatch {
       this.#acceptances.get(peer) ??
       this.#createTracker(`acceptance/${peer}`, "acceptance", acceptanceDescriber(peer));
     this.#acceptances.set(peer, track);
-    track.observe(state, cause);
+    // Both ends record each connection, from which a report derives the offset of their clocks.
+    track.observe(state, cause, cause === "start");
     if (state.value === "closed") this.#acceptances.delete(peer);
   }
 
@@ -224,22 +240,28 @@ export class Recorder implements MachineWatch {
   }
 
   #record(fields: TransitionFields): Transition | null {
-    return DAMPED.test(fields.machine) ? this.#damper.record(fields) : this.#write(fields);
+    const isDamped =
+      DAMPED.test(fields.machine) && !(fields.cause && UNDAMPED.includes(fields.cause.kind));
+    return isDamped ? this.#damper.record(fields) : this.#write(fields);
   }
 
-  #write({ machine, from, event, to, index, reason }: TransitionFields): Transition {
-    const { clock, node, onTransition, recent } = this.#options;
-    const transition: Transition = {
+  #write(fields: TransitionFields): Transition {
+    const transition = this.#complete(fields);
+    this.#options.recent.add(transition);
+    this.#options.onTransition(transition);
+    return transition;
+  }
+
+  #complete({ machine, from, event, to, index, cause, reason }: TransitionFields): Transition {
+    const { clock, node, recent } = this.#options;
+    return {
       seq: recent.lastSeq + 1,
       ...{ node, machine, from, event, to },
       term: this.#term,
-      ...{ index, reason },
+      ...{ index, cause, reason },
       monotonicMs: Math.round(clock.nowMs()),
       wallMs: clock.wallMs(),
     };
-    recent.add(transition);
-    onTransition(transition);
-    return transition;
   }
 }
 

@@ -4,13 +4,12 @@
  */
 
 import { Histogram } from "../../base/histogram";
+import { describeCause } from "../../model/causes";
+import { STALL_SAMPLE_MS } from "../../model/conditions";
 import type { NodeId } from "../../model/types";
 import type { Clock } from "../runtime/clock";
-import { duration } from "../runtime/phrases";
 import type { Diagnostics } from "../status/diagnostics";
 
-/** Interval between samples. */
-export const STALL_SAMPLE_MS = 500;
 /** A sample that is this late means that the process was paused or starved of CPU. */
 export const STALL_MS_MIN = 1_000;
 /** A drift of this size from the monotonic clock means that the wall clock was changed. */
@@ -25,9 +24,7 @@ export interface ClockAnomaly {
   readonly atMs: number;
 }
 
-export const describeJump = (amountMs: number): string =>
-  `the wall clock of this node was set ${amountMs < 0 ? "back" : "forward"} by ` +
-  duration(Math.abs(amountMs));
+export const describeJump = (ms: number): string => describeCause({ kind: "clock_set", ms });
 
 interface LastAdvance {
   readonly value: number;

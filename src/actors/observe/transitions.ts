@@ -1,4 +1,5 @@
 /** The in-memory history of a node's state transitions, and a cursor for streaming it. */
+import type { TransitionCause } from "../../model/causes";
 import { compacted } from "../../model/errors";
 import type { NodeId, Term } from "../../model/types";
 import type { WatcherCursor, WatcherMessage } from "./watchers";
@@ -19,6 +20,8 @@ export interface Transition {
   readonly term: Term;
   /** The log index that the transition concerns, if any. */
   readonly index: number | null;
+  /** Null if it needs none. Absent if a release up to 0.4.0 recorded the transition. */
+  readonly cause?: TransitionCause | null;
   /** One sentence in Raft terminology. */
   readonly reason: string;
   /** Monotonic time, comparable only within one run of one node. */

@@ -13,6 +13,7 @@ import type { raftMachine } from "../../machines/raft/raft.machine";
 import type { RaftEvent } from "../../machines/raft/types";
 import type { snapshotterMachine } from "../../machines/snapshots/snapshotter.machine";
 import type { SnapshotterEvent } from "../../machines/snapshots/snapshotter-setup";
+import type { StopCode } from "../../model/causes";
 import type { NodeId } from "../../model/types";
 
 /** The trigger of a step. */
@@ -46,6 +47,8 @@ export interface MachineWatch {
   connection(peer: NodeId, snapshot: ConnectionSnapshot, cause: Cause<ConnectionEvent>): void;
   /** The link on which this node receives from `peer`, once the handshake has succeeded. */
   acceptance(peer: NodeId, snapshot: AcceptanceSnapshot, cause: Cause<AcceptanceEvent>): void;
+  /** The node begins to stop. */
+  stopping?(code: StopCode): void;
   /** Only a named node has this machine. Its first steps are reported once the node has started. */
   enrollment?(
     snapshot: SnapshotFrom<typeof enrollmentMachine>,

@@ -1,11 +1,11 @@
 /**
  * Status messages and formatting helpers shared by logs, `GET /v1/why`, errors and the dashboard.
  */
-import { duration } from "../../base/wording";
+import { duration, formatBytes } from "../../base/wording";
 import type { QuotaStatus } from "../../model/cluster-status";
 import type { NodeId, Term } from "../../model/types";
 
-export { duration, formatCount, formatList, formatNodes } from "../../base/wording";
+export { duration, formatBytes, formatCount, formatList, formatNodes } from "../../base/wording";
 
 /** Example: "node 2 is the leader of term 3". `own` is this node's id. */
 export const leaderMessage = (leader: NodeId | null, own: NodeId, term: Term): string =>
@@ -26,6 +26,8 @@ export const slowDiskMessage = (syncMs: number): string =>
   `the disk of this node is slow: syncs take ${duration(syncMs)}`;
 
 export const QUOTA_FULL = "the memory quota is exhausted";
+export const QUOTA_REJECTS =
+  "the memory quota is nearly full, and has rejected writes that did not fit";
 
 /** Describes the use of the memory quota, and the next step if it is running out. */
 export function quotaMessage({ dataBytes, nodeId, quotaBytes, state }: QuotaStatus): string {
@@ -34,14 +36,6 @@ export function quotaMessage({ dataBytes, nodeId, quotaBytes, state }: QuotaStat
   const source = `all nodes apply the smallest quota, that of node ${nodeId}`;
   const usage = `the data uses ${percent} % of the memory quota (${sizes}; ${source})`;
   return state === "ok" ? usage : `${usage}: delete keys or give the nodes more memory`;
-}
-
-const BYTE_UNITS = ["bytes", "KiB", "MiB", "GiB", "TiB"];
-
-/** Formats a rounded size, such as "612 bytes" or "1.5 MiB". */
-export function formatBytes(bytes: number): string {
-  const power = Math.min(Math.floor(Math.log2(Math.max(1, bytes)) / 10), BYTE_UNITS.length - 1);
-  return `${Number((bytes / 1024 ** power).toFixed(1))} ${BYTE_UNITS[power]}`;
 }
 
 export const stallMessage = (stalledMs: number): string =>

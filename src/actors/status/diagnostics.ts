@@ -6,6 +6,7 @@ import type { Alarm } from "../../model/alarm";
 import type { ClusterStatus, QuotaStatus, Rival } from "../../model/cluster-status";
 import type { BudgetUsage } from "../../model/shares";
 import type { LogIndex, NodeId, Revision, Role } from "../../model/types";
+import type { SlowSyncs } from "../health/slow-disk-detector";
 import type { Comparison } from "../health/state-comparison";
 import { getReachability, type PeerReachability, quorumAmong } from "../members/peer-reachability";
 import type { NodeSettings } from "../node-options";
@@ -46,6 +47,7 @@ export interface Diagnostics {
     readonly syncs: number;
     /** Sync latency if the disk is slow, and null otherwise. */
     readonly slowSyncMs: number | null;
+    readonly slowSyncs: SlowSyncs | null;
     /** How long a slow sync of the log or of a vote has been running, or 0. */
     readonly pendingSyncMs: number;
   };
@@ -107,6 +109,7 @@ export function collectDiagnostics(
       bytesWritten: log.bytesWritten,
       syncs: log.syncs,
       slowSyncMs: diskMonitor.syncs.slowMs,
+      slowSyncs: diskMonitor.syncs.slowSyncs,
       pendingSyncMs: diskMonitor.syncs.pendingMs,
     },
     quota: parts.quota.status(),

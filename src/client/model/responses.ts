@@ -1486,6 +1486,48 @@ export const isSettingsAnswer: is.Shape<SettingsAnswer> = is.shape(
   }),
 );
 
+/** Why a transition happened. Its `kind` determines which other fields it has. */
+export interface TransitionCause {
+  kind: string;
+  node?: number;
+  nodes?: number[];
+  learners?: number[];
+  /** By member ID. */
+  names?: Record<string, string>;
+  term?: number;
+  index?: number;
+  /** The number of voters. */
+  voters?: number;
+  /** In ms. */
+  ms?: number;
+  /** How long ago the new state began, in ms. */
+  age?: number;
+  bytes?: number;
+  /** In bytes. */
+  quota?: number;
+  code?: string;
+  /** A quotation, for display only. */
+  text?: string;
+}
+export const isTransitionCause: is.Shape<TransitionCause> = is.shape(
+  is.object({
+    kind: is.string,
+    node: is.optional(is.number),
+    nodes: is.optional(is.listOf(is.number)),
+    learners: is.optional(is.listOf(is.number)),
+    names: is.optional(is.object({})),
+    term: is.optional(is.number),
+    index: is.optional(is.number),
+    voters: is.optional(is.number),
+    ms: is.optional(is.number),
+    age: is.optional(is.number),
+    bytes: is.optional(is.number),
+    quota: is.optional(is.number),
+    code: is.optional(is.string),
+    text: is.optional(is.string),
+  }),
+);
+
 /** A change of a machine's state, as its node reports it. */
 export interface Transition {
   seq: number;
@@ -1498,6 +1540,8 @@ export interface Transition {
   to: string | null;
   term: number;
   index: number | null;
+  /** Absent if a release up to 0.4.0 recorded the transition. */
+  cause?: TransitionCause | null;
   reason: string;
   /** In ms, from an arbitrary start. */
   monotonic_ms: number;
@@ -1514,6 +1558,7 @@ export const isTransition: is.Shape<Transition> = is.shape(
     to: is.anyOf(is.string, is.equal(null)),
     term: is.number,
     index: is.anyOf(is.number, is.equal(null)),
+    cause: is.optional(is.anyOf(isTransitionCause, is.equal(null))),
     reason: is.string,
     monotonic_ms: is.number,
     wall_ms: is.number,

@@ -1,11 +1,12 @@
 /** Converts socket errors to readable messages. */
+import { CONNECTION_REFUSED } from "../../actors/links/stream";
 
 /** Returns the code of a system error, or an empty string if it has none. */
 export const systemErrorCode = (error: unknown): string =>
   error instanceof Error && "code" in error && typeof error.code === "string" ? error.code : "";
 
 const reasons: Readonly<Record<string, string>> = {
-  ECONNREFUSED: "connection refused",
+  ECONNREFUSED: CONNECTION_REFUSED,
   ECONNRESET: "connection reset",
   EPIPE: "connection reset",
   ETIMEDOUT: "connection timed out",

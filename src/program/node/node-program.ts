@@ -272,9 +272,10 @@ function createEnvironment(
 /** Drains requests for at most `drainMs`, then closes the ports and the data directory. */
 export async function stopNode(running: RunningNode, drainMs: number = DRAIN_MS): Promise<void> {
   const { logger, node, monitor, server } = running;
-  monitor.end("stopped", "this node shut down cleanly");
+  monitor.closeStreams();
   await server.stop(drainMs);
   await node.announceDeparture();
+  monitor.end("stopped", "this node shut down cleanly");
   await node.stop();
   logger("info", "stopped");
 }

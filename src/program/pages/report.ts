@@ -1,7 +1,14 @@
 /** The parts of `balsa report` that need the node's code: its file formats and its statecharts. */
 import { closeSync, constants, openSync, readdirSync } from "node:fs";
 import { join } from "node:path";
-import { JOURNAL_SEGMENT_BYTES_MAX, readSegment, segmentNames } from "../../actors/observe/journal";
+import {
+  JOURNAL_SEGMENT_BYTES_MAX,
+  joinSegments,
+  LATEST_FILE,
+  readSegment,
+  type Segment,
+  segmentNames,
+} from "../../actors/observe/journal-files";
 import { transitionJson } from "../../actors/observe/transitions";
 import type { ChartAnswer, Transition } from "../../client/index";
 import { charts } from "../../machines/chart/charts";
@@ -31,24 +38,30 @@ function readSmallFile(path: string): Uint8Array {
  * running. Throws only if the directory cannot be listed.
  */
 export function readDirectory(path: string): DirectoryReading {
-  const transitions: Transition[] = [];
   const problems: string[] = [];
-  for (const name of segmentNames(readdirSync(path))) {
+  const read = (name: string): Segment | null => {
     const file = join(path, name);
     try {
       const bytes = readSmallFile(file);
       const segment = readSegment(bytes, file);
-      const lastSeq = transitions.at(-1)?.seq ?? 0;
-      // A segment that follows a damaged one may repeat transitions.
-      const added = segment?.transitions.filter(({ seq }) => seq > lastSeq) ?? [];
-      transitions.push(...added.map((one): Transition => JSON.parse(transitionJson(one))));
+      // It is overwritten in place, so the rest of a longer record can follow.
+      if (name === LATEST_FILE) return segment;
       if (segment === null) problems.push(`${file} is damaged or has a newer format`);
       else if (segment.end < bytes.length)
         problems.push(`${file} is damaged from byte ${segment.end} on, so records may be missing`);
+      return segment;
     } catch (error) {
       problems.push(`${file} cannot be read: ${messageOf(error)}`);
+      return null;
     }
-  }
+  };
+  const names = readdirSync(path);
+  // A running node writes it after the records that precede it, so it is read first.
+  const latest = names.includes(LATEST_FILE) ? read(LATEST_FILE) : null;
+  const { last, recorded } = joinSegments(segmentNames(names).map(read), latest);
+  const transitions = [...recorded, ...(last ? [last] : [])].map(
+    (one): Transition => JSON.parse(transitionJson(one)),
+  );
   return { path, transitions, problems, ...readCluster(join(path, IDENTITY_FILE)) };
 }
 

@@ -4,10 +4,11 @@
  * reorder or duplicate data.
  */
 import { PeerLinks } from "../../actors/links/peer-links";
-import type {
-  ByteStream,
-  StreamHandlers,
-  StreamNetwork as StreamPort,
+import {
+  type ByteStream,
+  CONNECTION_REFUSED,
+  type StreamHandlers,
+  type StreamNetwork as StreamPort,
 } from "../../actors/links/stream";
 import type { Transport, TransportHandlers } from "../../actors/links/transport";
 import type { LinkOptions } from "../../assembly/node-setup";
@@ -202,7 +203,7 @@ export class StreamNetwork extends SimulatedNetwork<Port> implements Wire {
     const port = this.endpoints.get(to);
     const isListening = port?.accept && !port.process.isOver;
     if (isListening) this.#accept(connection, port);
-    const notify = () => (isListening ? dialler.open() : dialler.fail("connection refused"));
+    const notify = () => (isListening ? dialler.open() : dialler.fail(CONNECTION_REFUSED));
     const backMs = this.#delayMs(connection, to);
     this.clock.schedule(backMs, () => this.happenTo(dialler.process, notify));
   }

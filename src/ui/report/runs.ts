@@ -22,3 +22,6 @@ export function splitRuns(transitions: readonly Transition[]): readonly Run[] {
   }
   return runs;
 }
+
+/** Returns the peer of a machine such as `link/2`. */
+export const peerOf = ({ machine }: Transition): number => Number(machine.split("/")[1]);

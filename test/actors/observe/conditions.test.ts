@@ -2,17 +2,10 @@
 import { expect, test } from "bun:test";
 import { Conditions } from "../../../src/actors/observe/conditions";
 import { FLAP_BURST, FLAP_REFILL_MS } from "../../../src/actors/observe/flap-damper";
-import { STALL_SAMPLE_MS } from "../../../src/actors/observe/stall-detector";
 import { TRANSITIONS_MAX } from "../../../src/actors/observe/transitions";
 import { QUOTA_REJECTION_REPORT_MS } from "../../../src/actors/observe/why/writes";
 import type { Diagnostics } from "../../../src/actors/status/diagnostics";
-import {
-  commitGapMs,
-  pausedMs,
-  quotaUsageIn,
-  REJECTION_HOLD_MS,
-  replacedId,
-} from "../../../src/model/conditions";
+import { REJECTION_HOLD_MS, STALL_SAMPLE_MS } from "../../../src/model/conditions";
 import { logIndex, nodeId } from "../../../src/model/types";
 import { followerContext, healthyDiagnostics, stubMonitor } from "./static-diagnostics";
 import { WatchedCluster } from "./watched-cluster";
@@ -125,11 +118,12 @@ test("records the use of the quota when it fills and when it is freed", () => {
   run(1_000, { quota: { ...quotaWith("warning", 9.5).quota, state: "full" } });
   run(1_000, quotaWith("ok", 1));
   run(1_000, { ...quotaWith("ok", 1), leaderId: null });
-  expect(recorded("writes").map(quotaUsageIn)).toEqual([
-    "9.5 MiB of 10 MiB",
-    "1 MiB of 10 MiB",
+  expect(recorded("writes").map(({ cause }) => cause)).toEqual([
+    { kind: "quota", code: "full", bytes: 9.5 * MIB, quota: 10 * MIB },
+    { kind: "quota", code: "free", bytes: MIB, quota: 10 * MIB },
     null,
   ]);
+  expect(recorded("writes")[0].reason).toEndWith("; the data uses 9.5 MiB of 10 MiB");
 });
 
 test("records a pause with its length, and a jump of the wall clock", () => {
@@ -138,9 +132,9 @@ test("records a pause with its length, and a jump of the wall clock", () => {
   run(2_000);
   skew.wallMs = -60_000;
   run(2_000);
-  expect(recorded("process").map((one) => [one.event, pausedMs(one)])).toEqual([
-    ["paused", 3_210],
-    ["clock.jumped", null],
+  expect(recorded("process").map((one) => [one.event, one.cause])).toEqual([
+    ["paused", { kind: "paused", ms: 3_210 }],
+    ["clock.jumped", { kind: "clock_set", ms: -60_000 }],
   ]);
 });
 
@@ -181,7 +175,7 @@ test("records a replaced member once, unless this node was not a member before",
   const recorded = [];
   const conditions = new Conditions(
     () => 0,
-    (fields) => recorded.push([fields.machine, replacedId(fields)]),
+    (fields) => recorded.push([fields.machine, fields.cause.node]),
   );
   const settle = (ids: Record<string, number>) => {
     const voters = Object.entries(ids).map(([name, id]) => ({ id, name }));
@@ -196,6 +190,8 @@ test("records a replaced member once, unless this node was not a member before",
   expect(recorded).toEqual([["member/4", 3]]);
 });
 
+const FIRST_OF_RUN = { kind: "first_commit", ms: 0 };
+
 function writtenCluster() {
   const cluster = new WatchedCluster({ seed: 1, nodes: 3, streams: true });
   const { sim } = cluster;
@@ -209,21 +205,44 @@ function writtenCluster() {
 
 test("the survivors record how long nothing was committed around an election", () => {
   const { cluster, leader, one, other, sim } = writtenCluster();
-  expect(cluster.transitions(one, "commits")).toEqual([]);
+  expect(cluster.transitions(one, "commits")).toMatchObject([{ cause: FIRST_OF_RUN }]);
   sim.kill(leader);
   sim.kill(other);
   sim.run(3_000);
   sim.boot(other);
   sim.run(3_000);
-  const [gap, ...more] = cluster.transitions(one, "commits");
+  const [, gap, ...more] = cluster.transitions(one, "commits");
   const won = cluster
     .transitions(sim.leader(), "raft")
     .findLast((it) => it.to === "leader.serving");
   expect(more).toEqual([]);
-  expect(commitGapMs(gap)).toBeWithin(3_000, 6_200);
+  expect(gap.cause.ms).toBeWithin(3_000, 6_200);
   expect(gap.wallMs - won.wallMs).toBeWithin(0, 200);
   // A node that has just started does not know when the previous commit was.
-  expect(cluster.transitions(other, "commits")).toEqual([]);
+  expect(cluster.transitions(other, "commits").at(-1)).toMatchObject({
+    term: gap.term,
+    cause: FIRST_OF_RUN,
+  });
+});
+
+test("a slow disk and its recovery are dated by their syncs, not by their detection", () => {
+  const { cluster, one, sim } = writtenCluster();
+  const writeFor = (ms: number, syncMs: number): number => {
+    const fromMs = one.wallMs;
+    one.disk.syncDelayMs = () => syncMs;
+    for (let passedMs = 0; passedMs < ms; passedMs += 100) {
+      sim.set("key", "1");
+      sim.run(100);
+    }
+    return fromMs;
+  };
+  const changesMs = [writeFor(3_000, 90), writeFor(5_000, 0)];
+  const records = cluster.transitions(one, "disk");
+  expect(records.map(({ to }) => to)).toEqual(["slow", "ok"]);
+  for (const [at, { cause, wallMs }] of records.entries()) {
+    expect(cause.age).toBeGreaterThan(400);
+    expect(wallMs - cause.age - changesMs[at]).toBeWithin(-250, 250);
+  }
 });
 
 test("the record of blocked writes survives a crash", () => {

@@ -1,5 +1,6 @@
 import { expect, test } from "bun:test";
-import { STALL_SAMPLE_MS, StallDetector } from "../../../src/actors/observe/stall-detector";
+import { StallDetector } from "../../../src/actors/observe/stall-detector";
+import { STALL_SAMPLE_MS } from "../../../src/model/conditions";
 import { logIndex } from "../../../src/model/types";
 import { FakeClock } from "../../support/fake-clock";
 import { healthyDiagnostics } from "./static-diagnostics";

@@ -83,6 +83,7 @@ export const healthyDiagnostics = (change: Partial<Diagnostics> = {}): Diagnosti
     bytesWritten: 500,
     syncs: 5,
     slowSyncMs: null,
+    slowSyncs: null,
     pendingSyncMs: 0,
   },
   quota: null,

@@ -175,7 +175,8 @@ test("transitions survive a restart, and their sequence numbers continue", () =>
   const after = cluster.transitions(leader);
   expect(after.slice(0, before.length)).toEqual([...before]);
   expect(after.map(({ seq }) => seq)).toEqual(after.map((_, place) => place + 1));
-  expect(after[before.length]).toMatchObject({
+  expect(after[before.length]).toMatchObject({ machine: "process", event: "alive" });
+  expect(after[before.length + 1]).toMatchObject({
     machine: "recovery",
     event: "started",
     reason: expect.stringMatching(/^start 2, after a crash or kill: found \d+ log /),

@@ -1,5 +1,5 @@
 /**
- * Causes five incidents under a steady writer, and compares the story of `balsa report` with what
+ * Causes incidents under a steady writer, and compares the story of `balsa report` with what
  * the writer saw. `KEEP_REPORTS` names a folder that receives each page and the writer's account.
  */
 import { expect, test } from "bun:test";
@@ -55,6 +55,13 @@ class Writer {
     await eventually("writes", EVENT_MS_MAX, () => this.#acknowledgedMs.length >= count || null);
   }
 
+  /** When the longest time without an acknowledged write began, in ms since the epoch. */
+  get outageFromMs(): number {
+    const times = this.#acknowledgedMs;
+    const gaps = times.slice(1).map((atMs, at) => atMs - times[at]);
+    return performance.timeOrigin + times[gaps.indexOf(Math.max(...gaps))];
+  }
+
   /** The longest time between two acknowledged writes. */
   get outageMs(): number {
     const times = this.#acknowledgedMs;
@@ -75,17 +82,20 @@ interface Stage {
 }
 
 interface Scenario {
-  readonly kind: FaultKind;
+  /** The name of the report's file. The default is the first kind. */
+  readonly name?: string;
+  /** The kinds of the incidents that the story must have, in order. */
+  readonly kinds: readonly FaultKind[];
   readonly flags?: readonly string[];
   readonly wrapper?: readonly string[];
-  /** Causes the incident, and returns a part of the title that the story must give it. */
-  cause(stage: Stage): Promise<string>;
+  /** Causes the incidents, and returns a part of the title that the story must give each. */
+  cause(stage: Stage): Promise<readonly string[]>;
 }
 
-/** Runs a scenario, checks the cause that the story names, and returns the incident. */
+/** Runs a scenario, checks the causes that the story names, and passes the first to `check`. */
 async function play(
-  { cause, flags = [], kind, wrapper = [] }: Scenario,
-  check: (incident: Incident, writer: Writer) => void = expectOutageInBounds,
+  { cause, flags = [], kinds, name = kinds[0], wrapper = [] }: Scenario,
+  check: (incident: Incident, writer: Writer, story: Story) => void = expectOutageInBounds,
 ): Promise<void> {
   await NamedNodes.run(async (nodes) => {
     nodes.flagsOf = () => ["--election-timeout", "1s", ...flags];
@@ -100,30 +110,30 @@ async function play(
     const { leader_id, members } = await nodes.settled(NAMES);
     const leader = members.find(({ id }) => id === leader_id).name;
     const followers = [...NAMES].filter((name) => name !== leader);
-    const title = await cause({ nodes, writer, leader, followers });
+    const titles = await cause({ nodes, writer, leader, followers });
     await writer.succeeds();
     await writer[Symbol.asyncDispose]();
 
-    const file = join(process.env.KEEP_REPORTS ?? nodes.folder, `${kind}.html`);
-    const all = [...NAMES].map((name) => nodes.node(name));
+    const file = join(process.env.KEEP_REPORTS ?? nodes.folder, `${name}.html`);
+    const all = [...NAMES].map((each) => nodes.node(each));
     const options = ["--since", since, "--timeout", "20s", "--force", "--json"];
     const { code, err, out } = await balsa(all, ["report", file, ...options]);
     expect(code, err).toBe(0);
     const story: Story = JSON.parse(out).story;
     const { failures, outageMs, slowestMs } = writer;
-    const account = { leader, title, outageMs, failures, slowestMs, story };
+    const account = { leader, titles, outageMs, failures, slowestMs, story };
     writeFileSync(file.replace(/html$/, "json"), JSON.stringify(account, null, 2));
 
     const whole = story.sentences.join("\n");
     const named = story.incidents.filter(
-      (each) => each.kind === kind || !NOISE.includes(each.kind),
+      (each) => kinds.includes(each.kind) || !NOISE.includes(each.kind),
     );
     expect(
       named.map((each) => each.kind),
       whole,
-    ).toEqual([kind]);
-    expect(named[0].title, whole).toContain(title);
-    check(named[0], writer);
+    ).toEqual([...kinds]);
+    for (const [at, title] of titles.entries()) expect(named[at].title, whole).toContain(title);
+    check(named[0], writer, story);
   });
 }
 
@@ -135,40 +145,40 @@ function expectOutageInBounds({ outages, text }: Incident, { outageMs }: Writer)
 
 test("names a killed leader", () =>
   play({
-    kind: "killed",
+    kinds: ["killed"],
     async cause({ leader, nodes }) {
       await nodes.node(leader).kill();
       await pause(4_000);
       nodes.start(leader, NAMES);
       await nodes.settled(NAMES);
-      return `leader, node ${leader}, was killed`;
+      return [`leader, node ${leader}, was killed`];
     },
   }));
 
 test("names a partition", () =>
   play({
-    kind: "cut_off",
+    kinds: ["cut_off"],
     wrapper: faulty("partition"),
     async cause({ followers, leader, nodes }) {
       nodes.node(leader).signal("SIGUSR2");
       await pause(7_000);
       nodes.node(leader).signal("SIGUSR2");
       await nodes.settled(NAMES);
-      return `node ${leader}, was cut off from nodes ${followers.join(" and ")}`;
+      return [`node ${leader}, was cut off from nodes ${followers.join(" and ")}`];
     },
   }));
 
 test("names slow disks, which delay writes but fail none", () =>
   play(
     {
-      kind: "slow_disk",
+      kinds: ["slow_disk"],
       wrapper: faulty("slow-sync"),
       async cause({ followers, nodes }) {
         for (const name of followers) nodes.node(name).signal("SIGUSR2");
         await pause(9_000);
         for (const name of followers) nodes.node(name).signal("SIGUSR2");
         await pause(7_000);
-        return `nodes ${followers.join(" and ")} were slow`;
+        return [`nodes ${followers.join(" and ")} were slow`];
       },
     },
     ({ outages, text }, { failures, outageMs }) => {
@@ -180,7 +190,7 @@ test("names slow disks, which delay writes but fail none", () =>
 
 test("names a full quota", () =>
   play({
-    kind: "quota_full",
+    kinds: ["quota_full"],
     flags: ["--quota-bytes", "4MiB"],
     async cause({ nodes, writer }) {
       writer.value = "x".repeat(50_000);
@@ -188,19 +198,111 @@ test("names a full quota", () =>
       await pause(5_000);
       writer.value = "value";
       await nodes.client(NAMES).deletePrefix("load/");
-      return "memory quota was full";
+      return ["memory quota was full"];
     },
   }));
 
 test("names a replaced disk", () =>
   play({
-    kind: "disk_replaced",
+    name: "disk_replaced",
+    kinds: ["exited", "disk_replaced"],
     async cause({ leader, nodes }) {
       await nodes.wipe(leader);
       await pause(3_000);
       nodes.start(leader, NAMES);
       await nodes.ready(leader);
       await nodes.settled(NAMES);
-      return `node ${leader}, stopped and came back with an empty disk`;
+      return [`node ${leader}, stopped`, `Node ${leader} came back with an empty data directory`];
     },
   }));
+
+test("dates a power cut after a calm time, and tells it as one incident", () =>
+  play(
+    {
+      name: "power_cut",
+      kinds: ["killed"],
+      async cause({ nodes }) {
+        await pause(12_000);
+        await Promise.all([...NAMES].map((name) => nodes.node(name).kill()));
+        await pause(6_000);
+        nodes.start(NAMES);
+        await nodes.settled(NAMES);
+        return ["All 3 nodes were killed, crashed or lost power"];
+      },
+    },
+    (incident, writer) => {
+      expectOutageInBounds(incident, writer);
+      const [{ from_bounds, min_ms }] = incident.outages;
+      const [earliestMs, latestMs] = from_bounds;
+      expect(writer.outageFromMs).toBeWithin(
+        earliestMs - WRITER_ERROR_MS,
+        latestMs + WRITER_ERROR_MS,
+      );
+      // Without a sign of life, the start could be anywhere in the calm time or in the power cut.
+      expect(writer.outageFromMs - earliestMs).toBeLessThan(6_000);
+      expect(min_ms).toBeGreaterThan(3_000);
+    },
+  ));
+
+test("tells the kill of a leader before the shutdown that followed it", () =>
+  play(
+    {
+      name: "supervisor",
+      kinds: ["killed", "shutdown"],
+      async cause({ followers, leader, nodes, writer }) {
+        await nodes.node(leader).kill();
+        await writer.succeeds();
+        await nodes.stop(followers.join(""));
+        await pause(2_000);
+        nodes.start(NAMES);
+        await nodes.settled(NAMES);
+        return [`leader, node ${leader}, was killed`, "shut down"];
+      },
+    },
+    (_, { outageMs }, { incidents }) => {
+      const text = incidents.map((each) => each.text).join("\n");
+      const terms = [...text.matchAll(/elected in term (\d+)/g)].map(([, term]) => Number(term));
+      expect(terms.length, text).toBeGreaterThan(1);
+      expect(terms, text).toEqual(terms.toSorted((a, b) => a - b));
+      const maxMs = incidents
+        .flatMap(({ outages }) => outages)
+        .reduce((sum, { max_ms }) => sum + max_ms, 0);
+      expect(maxMs + WRITER_ERROR_MS, text).toBeGreaterThan(outageMs);
+    },
+  ));
+
+test("names the damage for which a node has replaced itself", () =>
+  play(
+    {
+      name: "damaged",
+      kinds: ["killed", "damaged"],
+      async cause({ followers: [name], nodes }) {
+        await nodes.corrupt(name, "log-");
+        nodes.start(name, NAMES);
+        await nodes.logs(name, "has replaced itself");
+        await nodes.settled(NAMES);
+        return [`Node ${name} was killed`, `Node ${name} found that its data was damaged`];
+      },
+    },
+    (_, __, { caveats, sentences }) =>
+      expect([...sentences, ...caveats].join()).not.toMatch(/did not respond|empty|shut down/),
+  ));
+
+test("names a leader that was removed on purpose", () =>
+  play(
+    {
+      name: "removed",
+      kinds: ["membership"],
+      async cause({ followers, leader, nodes }) {
+        const { leader_id } = await nodes.settled(NAMES);
+        await nodes.client(followers.join("")).members.remove(leader_id);
+        await nodes.settled(followers.join(""));
+        await pause(2_000);
+        return [`The leader, node ${leader}, was removed from the cluster`];
+      },
+    },
+    (incident, writer, { caveats, sentences }) => {
+      expectOutageInBounds(incident, writer);
+      expect([...sentences, ...caveats].join()).not.toMatch(/stopped|return|respond|node \d/i);
+    },
+  ));

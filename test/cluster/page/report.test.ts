@@ -69,7 +69,13 @@ test.skipIf(!hasBrowser)(
         ] as const;
         for (const view of views) {
           const { consoleErrors, hosts, page } = await openPage(browser, url, view);
-          expect(await page.locator(".story p").allTextContents()).toEqual([...story.sentences]);
+          const titles = story.incidents.map(({ title }) => title);
+          expect(await page.locator(".incidents b").allTextContents()).toEqual(titles);
+          const details = page.locator(".incidents p").last();
+          expect(await details.isVisible()).toBe(false);
+          await page.locator(".incidents summary").last().press("Enter");
+          expect(await details.isVisible()).toBe(true);
+          expect(await details.textContent()).toBe(story.incidents.at(-1).text);
           expect(await page.locator(".panel-nodes .notice b").textContent()).toBe(hostile);
           expect(await page.locator("img").count()).toBe(0);
           expect([await roleOf(page, leader), await roleOf(page, successor)]).toEqual([
@@ -100,7 +106,7 @@ test.skipIf(!hasBrowser)(
           const moment = await page.locator(".moment").getAttribute("datetime");
           expect(Date.parse(moment ?? "")).toBeGreaterThan(story.incidents.at(-1)?.from_ms ?? NaN);
           expect(await roleOf(page, leader)).toBe("lost");
-          expect(await page.locator(".timeline .incident-shade").count()).toBeGreaterThan(0);
+          expect(await page.locator(".timeline .outage-band").count()).toBeGreaterThan(0);
           expect([consoleErrors, [...hosts].filter(Boolean)]).toEqual([[], []]);
 
           // The policy must block the request, although the node would respond to it.
@@ -180,7 +186,7 @@ test.skipIf(!hasBrowser || !wantsShots)(
       const { url } = await report(cluster, [one], "--data", leader.options.dataDirectory);
       await withBrowser(async (browser) => {
         const { page } = await openPage(browser, url, { width: 1_100, height: 880 });
-        await waitForElement(page, ".timeline .incident-shade");
+        await waitForElement(page, ".timeline .outage-band");
         await page.screenshot({ path: join(shotsDirectory ?? "", "report.png") });
       });
     }),

@@ -3,7 +3,7 @@ import { afterAll, describe, expect, test } from "bun:test";
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { encodeTransition, SEGMENT_HEAD } from "../../../src/actors/observe/journal";
+import { encodeTransition, SEGMENT_HEAD } from "../../../src/actors/observe/journal-files";
 import type { Transition } from "../../../src/client";
 import { REQUEST_TIMEOUT_MS_DEFAULT } from "../../../src/program/cli/commands/report";
 import { WINDOW_MS_DEFAULT } from "../../../src/ui/report/collect/collect";

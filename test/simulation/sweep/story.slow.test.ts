@@ -1,9 +1,70 @@
-/** The story of an incident report, for more faults and seeds than `test/ui/report` plays. */
-import { describe, test } from "bun:test";
-import { FAULTS, playIncident } from "../../ui/report/seeded-incidents";
+/**
+ * The simulator judges the stories of incident reports. `STORY_SEEDS=100-299` plays other seeds,
+ * and prints the share of incidents whose cause is named.
+ */
+import { afterAll, expect, test } from "bun:test";
+import { Conditions } from "../../../src/actors/observe/conditions";
+import { Journal } from "../../../src/actors/observe/journal";
+import { Recorder } from "../../../src/actors/observe/recorder";
+import { replace } from "../../checker/mutants/mutant";
+import { playIncidents } from "../../ui/report/seeded-incidents";
 
-const SEEDS = [0, 1, 2, 3, 4, 5];
+const [first, last] = process.env.STORY_SEEDS?.split("-").map(Number) ?? [];
+const FIXED_SEEDS = [3, 17, 88, 98, 134, 151];
+const seeds = first ? Array.from({ length: last - first + 1 }, (_, at) => first + at) : FIXED_SEEDS;
+const total = { incidents: 0, named: 0 };
 
-describe.each(Object.keys(FAULTS) as (keyof typeof FAULTS)[])("%s", (name) => {
-  test.each(SEEDS)("the story is true (seed %d)", (seed) => playIncident(name, seed));
+test.each(seeds)("the story is true (seed %d)", (seed) => {
+  const { incidents, named, problems } = playIncidents(seed);
+  total.incidents += incidents;
+  total.named += named;
+  expect(problems).toEqual([]);
+  expect(named).toBeGreaterThan(0);
+});
+
+afterAll(() => {
+  if (first) console.log(`${total.named} of ${total.incidents} incidents have a named cause`);
+});
+
+type Method = (...args: unknown[]) => unknown;
+
+const MUTANTS = [
+  {
+    bug: "the sign of life is not renewed",
+    seed: 32,
+    caughtAs: "not injected",
+    patch() {
+      const signed = new WeakSet<object>();
+      return replace<Method>(
+        Journal.prototype,
+        "sample",
+        (sample) =>
+          function (...args) {
+            if (!signed.has(this)) sample.apply(this, args);
+            signed.add(this);
+          },
+      );
+    },
+  },
+  {
+    bug: "a shutdown is not recorded",
+    seed: 21,
+    caughtAs: "was killed",
+    patch: () => replace<Method>(Recorder.prototype, "end", () => () => {}),
+  },
+  {
+    bug: "a pause is not recorded",
+    seed: 28,
+    caughtAs: "is covered only until",
+    patch: () => replace<Method>(Conditions.prototype, "onClockAnomaly", () => () => {}),
+  },
+];
+
+test.each(MUTANTS)("the checker notices that $bug", ({ caughtAs, patch, seed }) => {
+  const restore = patch();
+  try {
+    expect(playIncidents(seed).problems.join("\n")).toContain(caughtAs);
+  } finally {
+    restore();
+  }
 });

@@ -1,7 +1,6 @@
 /** Tests of the roles and states that a report's page shows for a moment. */
 import { expect, test } from "bun:test";
 import type { Transition } from "../../../src/client";
-import { pausedReason, replacedReason } from "../../../src/model/conditions";
 import type { NodeRecords, ReportData } from "../../../src/ui/report/data";
 import {
   isMember,
@@ -13,6 +12,7 @@ import {
 import {
   centredOn,
   evidenceMs,
+  outageSpans,
   slowRequestsOf,
   timeTicks,
   withRecovery,
@@ -68,7 +68,7 @@ test("shows a stop and a pause, and no state of an earlier run", () => {
     [30, "recovery", "recovered", null],
     ...started(50, "follower.awaiting"),
   );
-  const pause = { machine: "process", event: "paused", reason: pausedReason(10) };
+  const pause = { machine: "process", event: "paused", cause: { kind: "paused", ms: 10 } };
   const history = historyOf([...own, transition(1, 7, 80, pause)], true);
   expect(bands(history)).toEqual([
     "0 leader",
@@ -104,19 +104,20 @@ test("distinguishes a pre-candidate from a candidate", () => {
 
 test("shows a replaced leader from the records of its peers, and its successor only later", () => {
   const all = [
-    transition(2, 1, 10, { to: "follower.leased", reason: "node 1 is the leader of term 1" }),
+    transition(2, 1, 10, { to: "follower.leased", cause: { kind: "following", node: 1, term: 1 } }),
     transition(2, 2, 40, { machine: "link/1", from: "open", to: "backoff" }),
     transition(2, 3, 45, { to: "follower.disconnected" }),
     transition(2, 4, 70, {
       machine: "member/4",
       event: "replaced",
-      reason: replacedReason("c", 1, 4),
+      cause: { kind: "replaced", node: 1 },
     }),
   ];
   const successor = { ...historyOf([], true).records, id: 4, name: "c" };
-  const histories = withFormerMembers([successor], all).map((records) =>
-    nodeHistory(records, all, { fromMs: 0, toMs: 100 }),
-  );
+  const peer = { ...successor, id: 2, name: "b", transitions: all };
+  const histories = withFormerMembers([peer, successor], all, { fromMs: 0, toMs: 100 })
+    .filter(({ id }) => id !== 2)
+    .map((records) => nodeHistory(records, all, { fromMs: 0, toMs: 100 }));
   expect(histories.map(({ records }) => `${records.name} ${records.id}`)).toEqual(["c 1", "c 4"]);
   expect(histories.map(bands)).toEqual([
     ["0 no records", "10 leader, according to its peers", "40 unreachable", "70 replaced"],
@@ -125,6 +126,34 @@ test("shows a replaced leader from the records of its peers, and its successor o
   expect(histories.map((history) => isMember(history, 20))).toEqual([true, false]);
   expect(histories.map((history) => isMember(history, 80))).toEqual([false, true]);
   expect(histories.map((history) => isRecorded(history, 20))).toEqual([false, false]);
+});
+
+test("shows a removed member under its name, until its removal", () => {
+  const members = (seq: number, atMs: number, nodes: number[]) =>
+    transition(2, seq, atMs, {
+      ...{ machine: "membership", to: "settled", index: seq },
+      cause: { kind: "members", nodes, learners: [], names: { 1: "a", 2: "b" } },
+    });
+  const all = [members(1, 10, [1, 2]), members(2, 60, [2])];
+  const peer = { ...historyOf(all, true).records, id: 2, name: "b" };
+  const window = { fromMs: 0, toMs: 100 };
+  const [former] = withFormerMembers([peer], all, window);
+  expect(former).toMatchObject({ id: 1, name: "a" });
+  expect(bands(nodeHistory(former, all, window))).toEqual(["0 no records", "60 removed"]);
+  expect(withFormerMembers([peer], all, { ...window, fromMs: 70 })).toEqual([peer]);
+});
+
+test("draws only the certain part of an outage as a fact", () => {
+  const outage = {
+    from_ms: 5_000,
+    from_bounds: [1_000, 9_000],
+    to_ms: 9_500,
+    to_bounds: [9_400, 9_600],
+  };
+  expect(outageSpans({ ...outage, scope: "all" }, { fromMs: 0, toMs: 10_000 })).toMatchObject([
+    { fromMs: 1_000, toMs: 9_500, isCertain: false },
+    { fromMs: 9_000, isCertain: true },
+  ]);
 });
 
 test("moves to the evidence of an incident, and shows the recovery of a disk", () => {

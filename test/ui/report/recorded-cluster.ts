@@ -1,5 +1,11 @@
 /** A simulated cluster under a steady writer, whose records can be collected as a report's data. */
 import { drainMicrotasks } from "bun:jsc";
+import {
+  joinSegments,
+  LATEST_FILE,
+  readSegment,
+  segmentNames,
+} from "../../../src/actors/observe/journal-files";
 import { NodeMonitor } from "../../../src/actors/observe/node-monitor";
 import { transitionJson } from "../../../src/actors/observe/transitions";
 import type { Transition } from "../../../src/client/index";
@@ -8,6 +14,9 @@ import type { SimulatedNode } from "../../../src/simulation/node/node";
 import type { NodeRecords, ReportData } from "../../../src/ui/report/data";
 
 export const WRITE_INTERVAL_MS = 40;
+const CLEAN_EXIT = "this node shut down cleanly";
+/** How long a node that shuts down keeps running after it has begun to transfer leadership. */
+const SHUTDOWN_MS = 520;
 
 export interface Collection {
   /** Whether the journals of nodes that are down are read. */
@@ -41,12 +50,19 @@ export class RecordedCluster {
         return monitor.watch;
       },
     });
+    this.sim.cluster.observe({
+      onEnded: (node, { kind }) => {
+        const monitor = this.#monitors.get(node);
+        if (kind === "removed") monitor?.end("stopped", CLEAN_EXIT);
+        if (kind === "stopped") monitor?.end("failed", "a fatal error");
+      },
+    });
     // A named node enrolls with promises.
     if (options.named) this.sim.cluster.runMicrotasks = drainMicrotasks;
     const [first] = this.sim.nodes;
     this.#epochMs = first.wallMs - first.wallOffsetMs - this.sim.nowMs;
-    this.sim.leader();
-    this.sim.run(1_500);
+    this.sim.until(() => this.sim.cluster.leader() !== null, 30_000);
+    this.sim.run(2_500);
     this.#fromMs = this.nowMs;
     this.write(200);
   }
@@ -75,30 +91,45 @@ export class RecordedCluster {
     return Math.max(...times.slice(1).map((atMs, at) => atMs - times[at]));
   }
 
-  /** Stops a node as SIGTERM does. */
-  shutDown(node: SimulatedNode): void {
-    if (node === this.sim.cluster.leader()) this.sim.transfer(null, { on: node }).wait();
-    this.#monitors.get(node).end("stopped", "this node shut down cleanly");
-    this.sim.kill(node);
+  /** Stops nodes as SIGTERM does. */
+  shutDown(...nodes: readonly SimulatedNode[]): void {
+    for (const node of nodes) this.sim.cluster.act(() => void node.running.actor.handOver());
+    this.write(SHUTDOWN_MS);
+    for (const node of nodes) {
+      this.#monitors.get(node).end("stopped", CLEAN_EXIT);
+      this.sim.kill(node);
+    }
   }
 
   collect({ readsDirectories = true, unreachable = [] }: Collection = {}): ReportData {
-    const nodes = this.sim.nodes.map((node): NodeRecords => {
-      const responded = node.running !== null && !node.isPaused && !unreachable.includes(node);
-      const isRead = responded || (readsDirectories && node.running === null);
-      const offsetMs = responded ? node.wallOffsetMs : 0;
-      const { items } = this.#monitors.get(node).transitions({ machine: null, from: null }, 1e9);
+    const responding = this.sim.nodes.filter(
+      (node) => node.running !== null && !node.isPaused && !unreachable.includes(node),
+    );
+    // If no clock can be measured, the story uses that of the node with the lowest ID.
+    const [reference] = responding.length > 0 ? [] : this.sim.nodes.toSorted((a, b) => a.id - b.id);
+    const nodes = this.sim.nodes.flatMap((node): NodeRecords[] => {
+      const responds = responding.includes(node);
+      const offsetMs = (responds ? node : reference)?.wallOffsetMs ?? 0;
+      const items = responds
+        ? this.#monitors.get(node).transitions({ machine: null, from: null }, 1e9).items
+        : readJournal(node, readsDirectories && !unreachable.includes(node));
       const transitions = items.map(
         (each): Transition =>
           JSON.parse(transitionJson({ ...each, wallMs: each.wallMs - offsetMs })),
       );
-      return {
-        ...{ id: node.id, name: node.naming?.name ?? null, address: null, version: null },
-        ...{ responded, failure: responded ? null : "timeout", directories: [], omissions: [] },
-        ...{ status: null, why: null, live: null, machines: null, load: null, settings: null },
-        clock: responded ? { offset_ms: offsetMs, uncertainty_ms: 1 } : null,
-        transitions: isRead ? transitions : [],
-      };
+      // A node that has replaced itself keeps the journal of its former ID.
+      const ids = new Set([node.id, ...transitions.map((each) => each.node)].filter(Boolean));
+      return [...ids].map((id) => {
+        const responded = responds && id === node.id;
+        return {
+          ...{ id, name: responded ? (node.naming?.name ?? null) : null },
+          ...{ address: null, version: null, responded, failure: responded ? null : "timeout" },
+          ...{ directories: [], omissions: [] },
+          ...{ status: null, why: null, live: null, machines: null, load: null, settings: null },
+          clock: responds ? { offset_ms: offsetMs, uncertainty_ms: 1 } : null,
+          transitions: transitions.filter((each) => each.node === id),
+        };
+      });
     });
     return {
       ...{ version: "test", has_keys: false, cluster_id: null, members: null, failed_sources: [] },
@@ -106,4 +137,12 @@ export class RecordedCluster {
       nodes: nodes.sort((a, b) => a.id - b.id),
     };
   }
+}
+
+function readJournal({ disk }: SimulatedNode, isReadable: boolean) {
+  if (!isReadable) return [];
+  const read = (name: string) =>
+    disk.has(name) ? readSegment(disk.file(name).read(0, Number.POSITIVE_INFINITY), name) : null;
+  const { last, recorded } = joinSegments(segmentNames(disk.list()).map(read), read(LATEST_FILE));
+  return last === null ? recorded : [...recorded, last];
 }

@@ -1,104 +1,220 @@
-/** Injects a fault into a simulated cluster, and compares the story with what happened. */
-import { expect } from "bun:test";
+/** Injects random faults into a simulated cluster, and checks the stories of its reports. */
+import { tinyStore } from "../../../src/simulation/cluster/cluster";
 import type { SimulatedNode } from "../../../src/simulation/node/node";
 import { Seeded } from "../../../src/simulation/runtime/seeded";
-import type { FaultKind } from "../../../src/ui/report/story/faults";
+import type { ReportData } from "../../../src/ui/report/data";
 import { type Story, writeStory } from "../../../src/ui/report/story/story";
 import { RecordedCluster, WRITE_INTERVAL_MS } from "./recorded-cluster";
+import { checkStory, countNamed, type Injection } from "./story-checker";
 
-interface SeededFault {
-  /** What the story says if the node has returned, so that all records are available. */
-  readonly kind: FaultKind;
-  /** What else it may say if records are missing. Each is true, but less specific. */
-  readonly vaguer: readonly FaultKind[];
-  inject(cluster: RecordedCluster, node: SimulatedNode): void;
-  repair(cluster: RecordedCluster, node: SimulatedNode): void;
-}
-
-export const FAULTS = {
-  kill: {
-    kind: "killed",
-    vaguer: ["exited"],
-    inject: ({ sim }, node) => sim.kill(node),
-    repair: ({ sim }, node) => sim.boot(node),
+/** A simulated disk delays only background syncs, so a new segment would end a stall early. */
+const RARE_BLOCKING_SYNCS = {
+  storeLimits: {
+    ...tinyStore,
+    segmentBytesMax: 512 * 1024,
+    preallocateBytes: 256 * 1024,
+    markEveryBytes: 512 * 1024,
   },
-  "power failure": {
-    kind: "killed",
-    vaguer: ["exited", "silent"],
-    inject: ({ sim }, node) => sim.losePower(node),
-    repair: ({ sim }, node) => sim.boot(node),
-  },
-  shutdown: {
-    kind: "shutdown",
-    vaguer: ["exited"],
-    inject: (cluster, node) => cluster.shutDown(node),
-    repair: ({ sim }, node) => sim.boot(node),
-  },
-  freeze: {
-    kind: "frozen",
-    vaguer: ["silent"],
-    inject: ({ sim }, node) => sim.pause(node),
-    repair: ({ sim }, node) => sim.resume(node),
-  },
-  partition: {
-    kind: "cut_off",
-    vaguer: ["silent"],
-    inject: ({ sim }, node) => sim.isolate(node),
-    repair: ({ sim }) => sim.heal(),
-  },
-} satisfies Record<string, SeededFault>;
+  compaction: { snapshotIntervalMs: 3_600_000, snapshotEntries: 100_000 },
+};
 
-/** The writer sees each end of an outage up to one interval late, and a commit takes time. */
-const WRITER_ERROR_MS = 2 * WRITE_INTERVAL_MS + 20;
+type Victims = readonly SimulatedNode[];
 
-/** Checks that the longest outage that the writer saw lies within the bounds of the story. */
-export function expectOutageInBounds(story: Story, { longestGapMs }: RecordedCluster): void {
-  const outages = story.incidents.flatMap(({ outages }) => outages);
-  const text = `the writer waited for ${longestGapMs} ms: ${story.sentences.join("\n")}`;
-  const [minMs, maxMs] = (["min_ms", "max_ms"] as const).map((bound) =>
-    Math.max(0, ...outages.map((outage) => outage[bound])),
-  );
-  expect(minMs, text).toBeLessThanOrEqual(longestGapMs + WRITER_ERROR_MS);
-  expect(maxMs, text).toBeGreaterThanOrEqual(longestGapMs - WRITER_ERROR_MS);
-}
+/** A cluster, and what has been done to it. */
+class Stage {
+  readonly injections: Injection[] = [];
+  #lastLeader = 0;
 
-/** The seed determines the size of the cluster, its clocks, the victims and the duration. */
-export function playIncident(name: keyof typeof FAULTS, seed: number): void {
-  const fault: SeededFault = FAULTS[name];
-  const random = new Seeded(`${name} ${seed}`);
-  const size = random.pick([3, 3, 5]);
-  const cluster = new RecordedCluster({ seed, nodes: size }, () =>
-    random.pick([0, 7_000, -90_000]),
-  );
-  const { sim } = cluster;
-  const leader = sim.leader();
-  const followers = sim.others(leader);
-  const majority = name === "partition" ? [leader] : followers.slice(0, (size + 1) / 2);
-  const victims = [[leader], [followers[0]], majority][seed % 3];
-  cluster.write(random.pick([40, 200, 360, 520]));
-  for (const victim of victims) fault.inject(cluster, victim);
-  cluster.write(random.pick([1_800, 2_600, 5_000]));
+  constructor(
+    readonly cluster: RecordedCluster,
+    readonly random: Seeded,
+  ) {}
 
-  const check = (story: Story, kinds: readonly FaultKind[]): void => {
-    const text = story.sentences.join("\n");
-    for (const { kind, nodes } of story.incidents) {
-      if (kind === "unexplained" && kinds.includes(kind)) continue;
-      expect(kinds, text).toContain(kind);
-      expect(
-        victims.map(({ id }) => id),
-        text,
-      ).toContain(nodes[0]);
+  get sim() {
+    return this.cluster.sim;
+  }
+  get members(): Victims {
+    return this.sim.nodes.filter(({ running }) => running && !running.actor.hasLeft);
+  }
+
+  /** Notes a fault that takes effect within `delayMs` from now. */
+  note(kinds: Injection["kinds"], victims: Victims, delayMs = 0): Injection {
+    const { nowMs } = this.cluster;
+    const leaders = this.members.filter(({ running }) => running.actor.raft.context.leadership);
+    this.#lastLeader = this.sim.cluster.leader()?.id ?? this.#lastLeader;
+    const injection: Injection = {
+      ...{ kinds, nodes: victims.map(({ id }) => id), from: [nowMs, nowMs + delayMs] },
+      ...{ leaders: [this.#lastLeader, ...leaders.map(({ id }) => id)], toMs: Infinity },
+    };
+    this.injections.push(injection);
+    return injection;
+  }
+
+  /** Keeps writing until `condition` holds. */
+  writeUntil(condition: () => boolean): void {
+    for (let ms = 0; !condition(); ms += WRITE_INTERVAL_MS) {
+      if (ms > 60_000) throw new Error(`not within a minute: ${condition}`);
+      this.cluster.write(WRITE_INTERVAL_MS);
     }
-    expectOutageInBounds(story, cluster);
-  };
-  const uncertain: readonly FaultKind[] = [fault.kind, ...fault.vaguer, "unexplained"];
-  check(writeStory(cluster.collect()), uncertain);
-  check(writeStory(cluster.collect({ readsDirectories: false, unreachable: victims })), uncertain);
+  }
 
-  for (const victim of victims) fault.repair(cluster, victim);
-  cluster.write(3_200);
-  const story = writeStory(cluster.collect());
-  // A power failure can lose the journal, which is not synced.
-  check(story, name === "power failure" ? [fault.kind, "exited"] : [fault.kind]);
-  expect(story.incidents, story.sentences.join("\n")).toHaveLength(victims.length);
+  /** Waits until these nodes are voters, and a write has succeeded. */
+  settle(nodes: Victims): void {
+    const voters = () => this.sim.cluster.leader()?.running.actor.raft.configuration.voters ?? [];
+    this.writeUntil(() => nodes.every((node) => voters().some(({ id }) => id === node.id)));
+    const count = this.cluster.acknowledgedMs.length;
+    this.writeUntil(() => this.cluster.acknowledgedMs.length > count + 1);
+  }
+}
+
+/** Injects a fault, and returns the function that repairs it. */
+type Fault = (stage: Stage, victims: Victims) => () => void;
+
+const stopping =
+  (kinds: Injection["kinds"], stop: "kill" | "losePower"): Fault =>
+  (stage, victims) => {
+    stage.note(kinds, victims);
+    for (const node of victims) stage.sim[stop](node);
+    return () => victims.forEach((node) => void stage.sim.boot(node));
+  };
+
+const shutdown: Fault = (stage, victims) => {
+  // Without its journal, the transfer and the exit of a node can appear as two incidents.
+  stage.note(["shutdown", "exited", "silent"], victims, 520);
+  stage.note(["transfer"], victims, 520);
+  stage.cluster.shutDown(...victims);
+  return () => victims.forEach((node) => void stage.sim.boot(node));
+};
+
+const kill = stopping(["killed", "exited", "silent"], "kill");
+
+/** Kills a node and changes its disk, so that it replaces itself. */
+const replacing =
+  (kind: "damaged" | "disk_replaced", change: (node: SimulatedNode) => void): Fault =>
+  (stage, [node]) => {
+    const [{ id }, boot] = [node, kill(stage, [node])];
+    change(node);
+    return () => {
+      const injection = stage.note([kind, "disk_replaced"], [{ id } as SimulatedNode], Infinity);
+      boot();
+      stage.writeUntil(() => node.running !== null);
+      Object.assign(injection, { from: [injection.from[0], stage.cluster.nowMs] });
+    };
+  };
+
+const ANY_VICTIMS: Readonly<Record<string, Fault>> = {
+  kill,
+  shutdown,
+  power: stopping(["killed", "exited", "silent"], "losePower"),
+  freeze(stage, victims) {
+    stage.note(["frozen", "silent"], victims);
+    for (const node of victims) stage.sim.pause(node);
+    return () => victims.forEach((node) => void stage.sim.resume(node));
+  },
+  "stalled disk"(stage, victims) {
+    const endMs = stage.cluster.nowMs + stage.random.pick([1_600, 3_000, 5_000]);
+    // The disk is not used until a write arrives.
+    stage.note(["slow_disk"], victims, 2 * WRITE_INTERVAL_MS);
+    for (const { disk } of victims)
+      disk.syncDelayMs = () => Math.max(0, endMs - stage.cluster.nowMs);
+    return () => stage.writeUntil(() => stage.cluster.nowMs >= endMs);
+  },
+};
+
+const WITH_PEERS: Readonly<Record<string, Fault>> = {
+  partition(stage, victims) {
+    // Each side is cut off from the other.
+    stage.note(["cut_off", "silent"], stage.members);
+    stage.sim.partition(victims, stage.sim.others(...victims));
+    return () => stage.sim.heal();
+  },
+  transfer(stage) {
+    stage.note(["transfer"], [stage.sim.leader()]);
+    stage.sim.transfer(null);
+    return () => {};
+  },
+  "kill, then shutdown"(stage, [victim]) {
+    const bootVictim = kill(stage, [victim]);
+    stage.cluster.write(stage.random.pick([120, 1_200, 2_400]));
+    const bootOthers = shutdown(stage, stage.members);
+    return () => [bootOthers, bootVictim].forEach((boot) => void boot());
+  },
+};
+
+const WITH_NAMES: Readonly<Record<string, Fault>> = {
+  wipe: replacing("disk_replaced", ({ disk }) => disk.erase()),
+  damage: replacing("damaged", ({ disk }) => disk.flipBit("identity.balsa", 30)),
+};
+
+const removal: Fault = (stage, [node]) => {
+  stage.note(["membership"], [node], WRITE_INTERVAL_MS);
+  stage.sim.removeMember(node);
+  return () => {};
+};
+
+export interface Verdict {
+  /** The false statements and omissions, each with its story. */
+  readonly problems: readonly string[];
+  /** The incidents of the final report, and how many of them have their cause named. */
+  readonly incidents: number;
+  readonly named: number;
+}
+
+/** The seed determines the cluster, its clocks, the faults, their victims and their lengths. */
+export function playIncidents(
+  seed: number,
+  tell: (data: ReportData) => Story = writeStory,
+): Verdict {
+  const random = new Seeded(`story ${seed}`);
+  const [size, named] = [random.pick([1, 3, 3, 3, 3, 5]), random.pick([false, true])];
+  const electionTimeoutMs = random.pick([150, 500, 1_000, 2_000]);
+  const timing = { electionTimeoutMs, heartbeatIntervalMs: Math.max(40, electionTimeoutMs / 10) };
+  const cluster = new RecordedCluster(
+    { seed, nodes: size, named, timing, ...RARE_BLOCKING_SYNCS },
+    () => random.pick([0, 7_000, -90_000]),
+  );
+  const stage = new Stage(cluster, random);
+  const problems: string[] = [];
+  const played: string[] = [];
+  const check = (data: ReportData) => {
+    const story = tell(data);
+    const recordedUntilMs = data.nodes.some(({ responded }) => responded) ? data.created_ms : 0;
+    const recordedMs = Math.min(
+      ...data.nodes.map(({ transitions }) => transitions[0]?.wall_ms ?? Infinity),
+    );
+    const acknowledgedMs = cluster.acknowledgedMs.filter((atMs) => atMs >= recordedMs);
+    const truth = { injections: stage.injections, acknowledgedMs, recordedUntilMs };
+    const context = [
+      `seed ${seed}: ${played.join("; ")}`,
+      ...story.incidents.map(({ text }) => text),
+    ];
+    const found = checkStory(story, truth);
+    if (found.length > 0) problems.push([...found, ...context].join("\n"));
+    return { incidents: story.incidents.length, named: countNamed(story, truth) };
+  };
+  for (let episode = 1; episode <= 3; episode++) {
+    const { members } = stage;
+    const faults = {
+      ...ANY_VICTIMS,
+      ...(size > 1 && WITH_PEERS),
+      ...(size > 1 && named && WITH_NAMES),
+      ...(size > 1 && episode === 3 && { removal }),
+    };
+    const [name, fault] = random.pick(Object.entries(faults));
+    const leader = cluster.sim.leader();
+    const followers = members.filter((node) => node !== leader);
+    const choices = [[leader], followers.slice(0, 1), followers.slice(0, (size + 1) / 2), members];
+    const victims = random.pick(choices.filter(({ length }) => length > 0));
+    played.push(
+      `${name} of ${victims.map(({ id }) => id)} (leader ${leader.id}) at ${cluster.nowMs}`,
+    );
+    const repair = fault(stage, victims);
+    cluster.write(random.pick([400, 1_800, 2_600, 6_000]));
+    check(cluster.collect({ readsDirectories: random.pick([false, true]) }));
+    repair();
+    stage.settle(members.filter((node) => fault !== removal || node !== victims[0]));
+    for (const each of stage.injections) each.toMs = Math.min(each.toMs, cluster.nowMs);
+    cluster.write(random.pick([3_200, 6_000]));
+  }
+  return { ...check(cluster.collect({ readsDirectories: false })), problems };
 }

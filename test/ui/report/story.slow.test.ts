@@ -4,16 +4,9 @@ import { FLAP_BURST } from "../../../src/actors/observe/flap-damper";
 import type { LoadAnswer } from "../../../src/client/index";
 import { type Story, writeStory } from "../../../src/ui/report/story/story";
 import { RecordedCluster } from "./recorded-cluster";
-import { expectOutageInBounds, playIncident } from "./seeded-incidents";
+import { expectOutageInBounds } from "./story-checker";
 
 const kindsIn = ({ incidents }: Story) => incidents.map(({ kind }) => kind);
-
-test.each([
-  ["kill", 0],
-  ["shutdown", 0],
-  ["freeze", 0],
-  ["partition", 1],
-] as const)("names a %s and bounds its outage (seed %d)", (name, seed) => playIncident(name, seed));
 
 test("reports a quiet cluster, and does not mistake missing records for one", () => {
   const cluster = new RecordedCluster();
@@ -51,7 +44,7 @@ test("names the kill of a leader that was removed afterwards", () => {
   cluster.write(2_000);
   const story = writeStory(cluster.collect());
   expect(story.incidents[0]).toMatchObject({ kind: "killed", nodes: [leader.id] });
-  expect(story.incidents[0].text).toContain("did not return before it was removed");
+  expect(story.incidents[0].text).toContain("stayed away until the removal");
 });
 
 test("describes several incidents in order, and leaves out those before the window", () => {
@@ -70,7 +63,7 @@ test("describes several incidents in order, and leaves out those before the wind
   expect(kindsIn(story)).toEqual(["killed", "transfer"]);
   expect(story.sentences[0]).toContain("Writes were unavailable 2 times");
   expect(story.sentences[1]).toMatch(`Node ${second.id} was elected in term 2 by nodes`);
-  expect(story.sentences[1]).toContain("because it had lost its connections to the leader");
+  expect(story.sentences[1]).toContain("because it had no connection to a leader");
   expect(story.sentences[2]).toContain("because leadership was transferred to it");
   expect(kindsIn(writeStory({ ...cluster.collect(), from_ms: middleMs }))).toEqual(["transfer"]);
 });
@@ -96,7 +89,7 @@ test("counts the writes through a node that was cut off until it had reconnected
   sim.heal();
   cluster.write(2_000);
   const interval = (endMs: number, failed: number) => ({
-    ...{ wall_ms: cutMs + endMs, interval_ms: 2_000, entries: 0 },
+    ...{ wall_ms: cutMs + endMs, interval_ms: 2_500, entries: 0 },
     writes: { total: 10, failed, errors: failed > 0 ? { no_leader: failed } : {} },
   });
   const slow = { kind: "write", result: "no_leader", count: 9, total_ms: 4_000, leader_ms: 10 };
@@ -174,11 +167,26 @@ test("blames the disks, not the network, when the followers' syncs hang", () => 
   const story = writeStory(cluster.collect());
   expect(kindsIn(story)).toEqual(["slow_disk"]);
   expect(story.incidents[0].outages).toHaveLength(1);
-  expect(story.incidents[0].text).toMatch(
-    /The timeline shows this only from [\d:]+, after waiting/,
-  );
   expect(story.caveats.join()).toContain("the shortest and the longest time");
   expectOutageInBounds(story, cluster);
+});
+
+test("reads no sentence", () => {
+  const cluster = new RecordedCluster({ named: true });
+  const { sim } = cluster;
+  const leader = sim.leader();
+  sim.pause(leader);
+  cluster.write(2_000);
+  sim.resume(leader);
+  sim.kill(sim.leader({ except: [leader] }));
+  cluster.write(2_000);
+  const data = cluster.collect();
+  const nodes = data.nodes.map((node) => ({
+    ...node,
+    transitions: node.transitions.map((each) => ({ ...each, reason: "" })),
+  }));
+  expect(kindsIn(writeStory(data))).toEqual(["frozen", "killed"]);
+  expect(writeStory({ ...data, nodes })).toEqual(writeStory(data));
 });
 
 test("names a full quota", () => {
@@ -214,9 +222,9 @@ test("names a replaced disk, and calls nodes by their names", () => {
   sim.until(() => leader.running !== null);
   cluster.write(1_000);
   const story = writeStory(cluster.collect());
-  expect(kindsIn(story)).toEqual(["disk_replaced"]);
-  expect(story.incidents[0].title).toBe(
-    `The leader, node ${leader.name}, stopped and came back with an empty disk`,
-  );
+  expect(story.incidents.map(({ title }) => title)).toEqual([
+    `The leader, node ${leader.name}, stopped`,
+    `Node ${leader.name} came back with an empty data directory and replaced itself`,
+  ]);
   expectOutageInBounds(story, cluster);
 });

@@ -3,6 +3,7 @@ import type {
   EnrollmentContext,
   EnrollmentEvent,
 } from "../../../machines/enrollment/enrollment.machine";
+import type { TransitionCause } from "../../../model/causes";
 import type { MachineDescriber } from "../machine-tracker";
 
 const REASONS: Readonly<Record<string, string>> = {
@@ -21,12 +22,22 @@ const TIMERS: Readonly<Record<string, string>> = {
   "member.forming": "after formingDelay",
 };
 
+/** The context forgets the damage and the former cluster with the admission. */
+function admittedWith({ damage, formerCluster }: EnrollmentContext): TransitionCause {
+  if (damage) return { kind: "admitted", code: damage.isOutdated ? "outdated" : "damaged" };
+  return { kind: "admitted", code: formerCluster === null ? "empty" : "removed" };
+}
+
 export const enrollmentDescriber: MachineDescriber<EnrollmentContext, EnrollmentEvent> = {
   event: ({ cause, from }) => {
     if (cause === "start") return "started";
     return cause === "timer" ? (TIMERS[from ?? ""] ?? "after retryDelay") : cause.type;
   },
-  reason: ({ after, to }) => REASONS[to] ?? after.reason,
+  reason: ({ after, before, from, to }) => {
+    const isAdmitted = from?.startsWith("outside") && to === "member.loading" && after.admission;
+    const cause = isAdmitted && before !== null ? admittedWith(before) : null;
+    return { cause, reason: REASONS[to] ?? after.reason };
+  },
   index: () => null,
   facts: ({ naming }) => ({
     name: naming.name,

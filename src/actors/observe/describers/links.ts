@@ -8,7 +8,9 @@ import type {
   ConnectionContext,
   ConnectionEvent,
 } from "../../../machines/links/connection.machine";
+import { because, type Explanation } from "../../../model/causes";
 import type { NodeId } from "../../../model/types";
+import { CONNECTION_REFUSED } from "../../links/stream";
 import { duration } from "../../runtime/phrases";
 import { type MachineDescriber, outermost, type StateChange } from "../machine-tracker";
 
@@ -48,7 +50,7 @@ export const connectionDescriber = (
     const isFailedRetry = change.from === "backoff" && change.cause === "timer";
     return isFailedRetry ? "after connectTimeout" : triggerName(change);
   },
-  reason: (change) => connectionReason(change, `node ${peer}`),
+  reason: (change) => connectionReason(change, peer),
   index: () => null,
   facts: ({ failures, reason, refusal }) => ({
     peer,
@@ -63,7 +65,9 @@ export const connectionDescriber = (
   },
 });
 
-function connectionReason({ after, cause, to }: ConnectionChange, peer: string): string {
+function connectionReason(change: ConnectionChange, node: NodeId): Explanation | string {
+  const { after, cause, from, to } = change;
+  const peer = `node ${node}`;
   switch (to) {
     case "connecting":
       return `connecting to ${peer}`;
@@ -74,10 +78,13 @@ function connectionReason({ after, cause, to }: ConnectionChange, peer: string):
     case "refused": {
       const isByPeer =
         typeof cause !== "string" && cause.type === "greeting.refused" && cause.by === "peer";
-      const who = isByPeer ? `${peer} refuses this node` : `this node refuses ${peer}`;
-      return `${who}: ${after.reason ?? "no reason given"}`;
+      const refusal = { code: after.refusal?.code ?? "", text: after.reason ?? "no reason given" };
+      return because({ kind: isByPeer ? "refused" : "refusing", node, ...refusal });
     }
     case "backoff":
+      if (after.reason === CONNECTION_REFUSED) return because({ kind: "not_listening", node });
+      if (from === "open" && cause === "timer")
+        return because({ kind: "silent", node, ms: after.timings.silenceTimeoutMs });
       return `no connection to ${peer}: ${after.reason}`;
     default:
       return `this node is closing its connection to ${peer}`;

@@ -8,9 +8,10 @@ import {
 } from "../../../machines/raft/context";
 import { isLoneVoter } from "../../../machines/raft/election";
 import type { RaftContext, RaftEvent } from "../../../machines/raft/types";
+import { because, type Explanation } from "../../../model/causes";
 import { membersOf, type NodeId } from "../../../model/types";
 import type { Cause } from "../../runtime/machine-watch";
-import { duration, formatNodes, leaderMessage } from "../../runtime/phrases";
+import { duration, formatNodes } from "../../runtime/phrases";
 import {
   type JsonFields,
   type MachineDescriber,
@@ -19,6 +20,7 @@ import {
 } from "../machine-tracker";
 
 type RaftChange = StateChange<RaftContext, RaftEvent>;
+type Reason = Explanation | string;
 type ReceivedEvent = Extract<RaftEvent, { type: "received" }>;
 
 export const raftDescriber: MachineDescriber<RaftContext, RaftEvent> = {
@@ -53,11 +55,11 @@ function event({ before, cause, from, to }: RaftChange): string {
     : cause.message.type;
 }
 
-function reason(change: RaftChange): string {
+function reason(change: RaftChange): Reason {
   const { after, before, from, to } = change;
   if (before === null || from === null) {
     return isLoneVoter(after)
-      ? "the only voter becomes the leader immediately"
+      ? because({ kind: "only_voter" }, ", and becomes the leader immediately")
       : `a node starts as a follower, in term ${after.currentTerm}`;
   }
   switch (outermost(to)) {
@@ -70,12 +72,14 @@ function reason(change: RaftChange): string {
     case "preCandidate":
       return whyPreCandidate(change, before);
     default:
-      if (to === "follower.disconnected") {
-        return `lost its connections to the leader, node ${before.leaderId}, and cannot reconnect`;
-      }
+      if (to === "follower.disconnected")
+        return because({ kind: "leader_closed", node: leaderOf(before) });
       return to === "follower.leased" ? whyFollowing(after, before) : whyAwaiting(change, before);
   }
 }
+
+/** Only for states in which the node knows its leader. */
+const leaderOf = ({ leaderId }: RaftContext): number => leaderId ?? 0;
 
 /** Returns the voters that granted their vote, including the one that completed the quorum. */
 function grantedBy(
@@ -98,20 +102,20 @@ const formatTally = (some: readonly NodeId[], context: RaftContext, what: string
 
 const quorumSize = (context: RaftContext): number => majority(votersOf(context).length);
 
-function whyElected({ after, cause }: RaftChange, before: RaftContext): string {
-  const votes = grantedBy(before, cause, before.election?.lateVotes);
-  return `won term ${after.currentTerm} with ${formatTally(votes, after, "votes")}`;
+function whyElected({ after, cause }: RaftChange, before: RaftContext): Reason {
+  const nodes = grantedBy(before, cause, before.election?.lateVotes);
+  return because({ kind: "won", term: after.currentTerm, nodes, voters: votersOf(after).length });
 }
 
-function whyStillLeader({ after, cause, to }: RaftChange, before: RaftContext): string {
+function whyStillLeader({ after, cause, to }: RaftChange, before: RaftContext): Reason {
   switch (to) {
     case "leader.transferring": {
       const isRequested = typeof cause !== "string" && cause.type === "transfer.requested";
-      const why = isRequested ? "" : ": its own disk is full";
-      return `transfers leadership to node ${after.leadership?.transferTo}${why}`;
+      const node = after.leadership?.transferTo ?? 0;
+      return because({ kind: "transferring", node, code: isRequested ? "requested" : "disk_full" });
     }
     case "leader.leaving":
-      return "accepts no requests until its own removal is committed";
+      return because({ kind: "leaving" });
     default:
       return whyTransferAborted(before);
   }
@@ -121,18 +125,17 @@ const whyTransferAborted = ({ leadership, timing }: RaftContext): string =>
   `node ${leadership?.transferTo} did not become the leader within ` +
   duration(timing.electionTimeoutMs);
 
-function whyCandidate({ cause }: RaftChange, before: RaftContext): string {
+function whyCandidate({ cause }: RaftChange, before: RaftContext): Reason {
   if (typeof cause !== "string" && cause.type === "received") {
-    if (cause.message.type === "TimeoutNow")
-      return `node ${cause.from} transfers leadership to this node`;
+    if (cause.message.type === "TimeoutNow") return because({ kind: "chosen", node: cause.from });
     return `${formatTally(grantedBy(before, cause), before, "voters")} would elect this node`;
   }
   return before.leadership === null
-    ? "this node is the only voter"
+    ? because({ kind: "only_voter" })
     : `${whyTransferAborted(before)}: this node starts an election itself`;
 }
 
-function whyPreCandidate({ from, timeInStateMs }: RaftChange, before: RaftContext): string {
+function whyPreCandidate({ from, timeInStateMs }: RaftChange, before: RaftContext): Reason {
   if (from === "candidate") {
     const granted = [...(before.election?.granted ?? [])];
     return (
@@ -140,36 +143,37 @@ function whyPreCandidate({ from, timeInStateMs }: RaftChange, before: RaftContex
       `${formatTally(granted, before, "votes")}, ${quorumSize(before)} needed`
     );
   }
-  if (isLoneVoter(before)) return "this node is the only voter";
+  if (isLoneVoter(before)) return because({ kind: "only_voter" });
   if (from === "follower.disconnected") {
-    return `had no connection to a leader for ${duration(timeInStateMs)}`;
+    return because({ kind: "no_connection", ms: Math.round(timeInStateMs) });
   }
   // After a leader lease, `timeInStateMs` covers only the remainder of the election timeout.
   const leaseMs = before.leaderId === null ? 0 : before.timing.electionTimeoutMs;
-  return `had no contact with a leader for ${duration(timeInStateMs + leaseMs)}`;
+  return because({ kind: "no_contact", ms: Math.round(timeInStateMs + leaseMs) });
 }
 
-function whyFollowing(after: RaftContext, before: RaftContext): string {
-  const leads = leaderMessage(after.leaderId, after.id, after.currentTerm);
-  return after.currentTerm > before.currentTerm && before.leadership !== null
-    ? `${leads}, which is newer than term ${before.currentTerm} of this node`
-    : leads;
+function whyFollowing(after: RaftContext, before: RaftContext): Reason {
+  const isDeposed = after.currentTerm > before.currentTerm && before.leadership !== null;
+  return because(
+    { kind: "following", node: leaderOf(after), term: after.currentTerm },
+    isDeposed ? `, which is newer than term ${before.currentTerm} of this node` : "",
+  );
 }
 
-function whyAwaiting(change: RaftChange, before: RaftContext): string {
+function whyAwaiting(change: RaftChange, before: RaftContext): Reason {
   const { cause, from } = change;
   if (cause === "timer" || cause === "start") {
     if (from === "follower.disconnected") return "this node cannot start an election";
     return from === "follower.leased" ? whyLeaseEnded(before) : whySteppedDown(before);
   }
   if (cause.type === "progress.stalled") {
-    return `writes made no progress for ${duration(cause.idleMs)}`;
+    return because({ kind: "no_progress", ms: Math.round(cause.idleMs) });
   }
   const isSuperseded = change.after.currentTerm > before.currentTerm;
   if (before.leadership !== null && !isSuperseded) return "the removal of this node is committed";
   if (cause.type === "received") return describeMessage(cause, change.after, before);
   return cause.type === "snapshot.loaded"
-    ? `installed the leader's snapshot up to index ${cause.snapshot.lastIndex}`
+    ? because({ kind: "installed", index: cause.snapshot.lastIndex })
     : cause.type;
 }
 
@@ -177,29 +181,25 @@ function describeMessage(
   { from, message }: ReceivedEvent,
   after: RaftContext,
   before: RaftContext,
-): string {
+): Reason {
   if (message.type === "RequestVote" && after.votedFor === from) {
     const transferNote = message.transfer ? ", to which the leader transfers leadership" : "";
-    return `voted for node ${from} in term ${after.currentTerm}${transferNote}`;
+    return because({ kind: "voted", node: from, term: after.currentTerm }, transferNote);
   }
   return message.term > before.currentTerm
     ? `node ${from} has the newer term ${message.term}`
     : `${message.type} from node ${from}`;
 }
 
-const whyLeaseEnded = ({ leaderId, timing }: RaftContext): string =>
-  `received no message from node ${leaderId} for ${duration(timing.electionTimeoutMs)}`;
+const whyLeaseEnded = (before: RaftContext): Reason =>
+  because({ kind: "lease_ended", node: leaderOf(before), ms: before.timing.electionTimeoutMs });
 
 /** Check-quorum (Thesis §6.2). */
-function whySteppedDown(before: RaftContext): string {
+function whySteppedDown(before: RaftContext): Reason {
   const { id, leadership, timing } = before;
-  const responded = votersOf(before)
-    .map((voter) => voter.id)
-    .filter((voter) => voter === id || leadership?.responded.has(voter));
-  return (
-    `had contact with ${formatTally(responded, before, "voters")} ` +
-    `within ${duration(timing.electionTimeoutMs)}, ${quorumSize(before)} needed`
-  );
+  const voters = toIds(votersOf(before));
+  const nodes = voters.filter((voter) => voter === id || leadership?.responded.has(voter));
+  return because({ kind: "no_quorum", nodes, voters: voters.length, ms: timing.electionTimeoutMs });
 }
 
 function facts(context: RaftContext): JsonFields {
@@ -254,27 +254,29 @@ export const membershipDescriber: MachineDescriber<RaftContext, RaftEvent> = {
   },
 };
 
-function membershipReason({ after, before, to }: RaftChange): string {
-  const index = latestIndex(after);
-  if (before === null) {
-    return index === 0
-      ? `${formatMembers(after)} (initial configuration)`
-      : `${formatMembers(after)} (entry ${index})`;
-  }
-  if (index < latestIndex(before))
-    return `entry ${latestIndex(before)} is replaced; ${formatMembers(after)}`;
-  if (to === "settled") return `${formatMembers(after)} (entry ${index}, committed)`;
-  const same =
-    formatMembers(after) === formatMembers(before)
-      ? `; it ${describeOtherChange(after, before)}`
-      : "";
-  return `${formatMembers(after)} (entry ${index}, not committed yet)${same}`;
+function membershipReason(change: RaftChange): Reason {
+  const configuration = configurationOf(change.after);
+  const names = membersOf(configuration).flatMap(({ id, name }) => (name ? [[id, name]] : []));
+  const [nodes, learners] = [toIds(configuration.voters), toIds(configuration.learners)];
+  return because(
+    { kind: "members", nodes, learners, names: Object.fromEntries(names) },
+    describeEntry(change),
+  );
 }
 
-function formatMembers(context: RaftContext): string {
+function describeEntry({ after, before, to }: RaftChange): string {
+  const index = latestIndex(after);
+  if (before === null) return index === 0 ? " (initial configuration)" : ` (entry ${index})`;
+  if (index < latestIndex(before)) return ` (entry ${latestIndex(before)} is replaced)`;
+  if (to === "settled") return ` (entry ${index}, committed)`;
+  const same =
+    listMembers(after) === listMembers(before) ? `; it ${describeOtherChange(after, before)}` : "";
+  return ` (entry ${index}, not committed yet)${same}`;
+}
+
+function listMembers(context: RaftContext): string {
   const { learners, voters } = configurationOf(context);
-  const more = learners.length === 0 ? "" : `; learners: ${formatNodes(toIds(learners))}`;
-  return `voters: ${formatNodes(toIds(voters))}${more}`;
+  return `${toIds(voters)}/${toIds(learners)}`;
 }
 
 /** Describes a change that keeps the same members: a disk binding or a new address. */

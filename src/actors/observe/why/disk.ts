@@ -13,13 +13,17 @@ export function explainDisk(evidence: ProgressInputs): HealthCheck {
   return { about: "disk", ok: state === "ok", says, numbers };
 }
 
+/** How long a write has been waiting for the disk. */
+export const diskStallMs = ({ diagnostics, stalledForMs }: ProgressInputs): number =>
+  Math.max(stalledForMs("durable"), diagnostics.disk.pendingSyncMs);
+
 /** Returns the most severe condition of the disk. */
 export function diagnoseDisk(evidence: ProgressInputs): { state: DiskState; says: string } {
   const { disk } = evidence.diagnostics;
   const leadershipNote = explainRetainedLeadership(evidence);
   if (disk.isFull) return { state: "full", says: DISK_FULL + leadershipNote };
   if (!disk.hasFreeSpace) return { state: "reserve", says: DISK_ON_RESERVE + leadershipNote };
-  const stalledMs = Math.max(evidence.stalledForMs("durable"), disk.pendingSyncMs);
+  const stalledMs = diskStallMs(evidence);
   if (stalledMs >= INDEX_STALL_MS_MIN) {
     const says = `the disk of this node has not completed a write for ${duration(stalledMs)}`;
     return { state: "stalled", says };

@@ -1,6 +1,5 @@
 /** Explains whether writes through this node succeed, wait or are rejected, and why. */
 
-import { QUOTA_REJECTS } from "../../../model/conditions";
 import { unreachableMessage } from "../../members/peer-reachability";
 import {
   DISK_FULL,
@@ -9,6 +8,7 @@ import {
   formatCount,
   QUORUM_LOW_ON_SPACE,
   QUOTA_FULL,
+  QUOTA_REJECTS,
   stallMessage,
   transferMessage,
 } from "../../runtime/phrases";

@@ -33,6 +33,32 @@ export const InspectAnswer = named("InspectAnswer", "The state machines of a nod
   ),
 });
 
+const Ids = Type.Array(Count);
+const Cause = named(
+  "TransitionCause",
+  "Why a transition happened. Its `kind` determines which other fields it has.",
+  {
+    kind: Type.String({ examples: ["no_contact", "paused"] }),
+    ...Type.Partial(
+      Type.Object({
+        node: Count,
+        nodes: Ids,
+        learners: Ids,
+        names: Type.Record(Type.String(), Type.String(), { description: "By member ID." }),
+        term: Count,
+        index: Count,
+        voters: Type.Integer({ description: "The number of voters." }),
+        ms: Millis,
+        age: Type.Number({ description: "How long ago the new state began, in ms." }),
+        bytes: Count,
+        quota: Type.Integer({ description: "In bytes." }),
+        code: Type.String(),
+        text: Type.String({ description: "A quotation, for display only." }),
+      }),
+    ).properties,
+  },
+);
+
 export const TransitionItem = named(
   "Transition",
   "A change of a machine's state, as its node reports it.",
@@ -45,6 +71,9 @@ export const TransitionItem = named(
     to: OrNull(Path),
     term: Count,
     index: OrNull(Count),
+    cause: Type.Optional(
+      OrNull(Cause, { description: "Absent if a release up to 0.4.0 recorded the transition." }),
+    ),
     reason: Type.String({ examples: ["had no contact with a leader for 612 ms"] }),
     ...times,
   },

@@ -14,6 +14,7 @@ import {
   type Interval,
   kindOf,
   kindTitle,
+  type OutageSpan,
   positionInInterval,
   type RoleSpan,
   within,
@@ -34,8 +35,13 @@ interface TimelineProps {
   readonly ticks: readonly { readonly atMs: number; readonly label: string }[];
   /** A moment that the user can move. The list of transitions ends there. */
   readonly cursor?: { readonly atMs: number; readonly onMove: (atMs: number) => void };
-  /** The periods that are shaded. */
-  readonly incidents?: readonly Interval[];
+  /** They get a lane of their own, and are shaded in the others. */
+  readonly outages?: readonly OutageSpan[];
+  readonly title?: string;
+  /** Default: the number of transitions. */
+  readonly note?: string;
+  /** Follows the figure. The list of transitions is then folded. */
+  readonly summary?: ComponentChildren;
   /** Default: the local time zone. */
   readonly timeZone?: string;
   /** Further controls in the panel's header. */
@@ -43,7 +49,7 @@ interface TimelineProps {
 }
 
 export function Timeline(props: TimelineProps) {
-  const { children, cursor, timeZone, transitions: all } = props;
+  const { children, cursor, note, summary, timeZone, title = "Timeline", transitions: all } = props;
   const kind = useSignal<string | null>(null);
   const pointedAt = useSignal<Transition | null>(null);
   const kinds = useMemo(
@@ -67,11 +73,12 @@ export function Timeline(props: TimelineProps) {
     ),
     [filtered, pointedAt.value, untilMs],
   );
+  const count = `${filtered.length} transitions`;
   return (
     <Panel
       id="timeline"
-      title="Timeline"
-      note={`${filtered.length} transitions`}
+      title={title}
+      note={note ?? count}
       tools={
         <>
           <MachineKinds kinds={kinds} chosen={kind.value} onChoose={(one) => (kind.value = one)} />
@@ -85,8 +92,16 @@ export function Timeline(props: TimelineProps) {
         pointedAt={pointedAt.value}
         onPoint={onPoint}
       />
-      <TimelineLegend hasIncidents={Boolean(props.incidents?.length)} />
-      {list}
+      <TimelineLegend outages={props.outages ?? []} />
+      {summary}
+      {summary === undefined ? (
+        list
+      ) : (
+        <details class="folded">
+          <summary>{count}</summary>
+          {list}
+        </details>
+      )}
     </Panel>
   );
 }
@@ -117,6 +132,7 @@ function MachineKinds({ chosen, kinds, onChoose }: MachineKindsProps) {
 }
 
 const LANE_HEIGHT = 48;
+const OUTAGE_LANE_HEIGHT = 36;
 /** Longer labels of lanes are cut. */
 const LANE_LABEL_LENGTH_MAX = 22;
 const AXIS_HEIGHT = 22;
@@ -135,10 +151,11 @@ interface TimelineFigureProps extends TimelineProps {
 
 /** A lane for each node: its role as a band, every transition as a mark. */
 function TimelineFigure(props: TimelineFigureProps) {
-  const { cursor, incidents = [], lanes, onPoint, pointedAt, shown, ticks, transitions } = props;
+  const { cursor, lanes, onPoint, outages, pointedAt, shown, ticks, transitions } = props;
   const box = useRef<HTMLDivElement>(null);
   const width = useSize(box).width || 800;
-  const height = lanes.length * LANE_HEIGHT + AXIS_HEIGHT;
+  const topY = outages ? OUTAGE_LANE_HEIGHT : 0;
+  const height = topY + lanes.length * LANE_HEIGHT + AXIS_HEIGHT;
   const leftX = Math.max(66, ...lanes.map((lane) => labelWidth(laneLabel(lane))));
   const timeToX = (atMs: number) => leftX + positionInInterval(atMs, shown) * (width - leftX);
   const moveCursor = ({ buttons, clientX }: PointerEvent) => {
@@ -152,7 +169,7 @@ function TimelineFigure(props: TimelineFigureProps) {
   const drawnLanes = useMemo(
     () =>
       lanes.map((lane, at) => (
-        <g key={lane.id} transform={`translate(0 ${at * LANE_HEIGHT})`}>
+        <g key={lane.id} transform={`translate(0 ${topY + at * LANE_HEIGHT})`}>
           <text class="lane-name" x="0" y={BAND.top + 13}>
             {laneLabel(lane)}
           </text>
@@ -182,28 +199,62 @@ function TimelineFigure(props: TimelineFigureProps) {
     <div ref={box} class="timeline-box" onPointerDown={moveCursor} onPointerMove={moveCursor}>
       <svg class="timeline" viewBox={`0 0 ${width} ${height}`} style={{ height }} role="img">
         <title>{describeLanes(lanes, marked)}</title>
-        {incidents
-          .flatMap((incident) => clip(incident, shown))
-          .map(({ fromMs, toMs }) => (
-            <rect
-              key={`${fromMs}-${toMs}`}
-              class="incident-shade"
-              x={timeToX(fromMs)}
-              width={Math.max(1.5, timeToX(toMs) - timeToX(fromMs))}
-              height={height - AXIS_HEIGHT}
-            />
-          ))}
         {ticks
           .filter((_, at) => (ticks.length - 1 - at) % tickStep === 0)
           .map(({ atMs, label }) => (
             <Tick key={label} x={timeToX(atMs)} width={width} height={height} label={label} />
           ))}
+        {outages && (
+          <OutageLane
+            spans={outages.flatMap((span) => clip(span, shown))}
+            timeToX={timeToX}
+            leftX={leftX}
+            height={height - AXIS_HEIGHT}
+          />
+        )}
         {drawnLanes}
         {cursor && (
           <path class="timeline-cursor" d={`M${timeToX(cursor.atMs)} 0V${height - AXIS_HEIGHT}`} />
         )}
       </svg>
     </div>
+  );
+}
+
+interface OutageLaneProps {
+  readonly spans: readonly OutageSpan[];
+  readonly timeToX: (atMs: number) => number;
+  readonly leftX: number;
+  /** Of all lanes. */
+  readonly height: number;
+}
+
+function OutageLane({ height, leftX, spans, timeToX }: OutageLaneProps) {
+  return (
+    <g>
+      <text class="lane-name" x="0" y={BAND.top + 13}>
+        Outages
+      </text>
+      {spans.length === 0 && (
+        <text x={leftX + 8} y={BAND.top + 13}>
+          none
+        </text>
+      )}
+      {spans.map(({ fromMs, isCertain, label, toMs }) => {
+        const [x, width] = [timeToX(fromMs), Math.max(3, timeToX(toMs) - timeToX(fromMs))];
+        return (
+          <g key={`${fromMs}-${isCertain}`} class="outage" data-certain={String(isCertain)}>
+            {isCertain && <rect class="outage-shade" x={x} width={width} height={height} />}
+            <rect class="outage-band" x={x} y={BAND.top} width={width} height={BAND.height} />
+            {width >= labelWidth(`writes ${label}`) && isCertain && (
+              <text x={x + 8} y={BAND.top + 13}>
+                writes {label}
+              </text>
+            )}
+          </g>
+        );
+      })}
+    </g>
   );
 }
 
@@ -303,7 +354,7 @@ function Mark({ isPointedAt, onPoint, transition, x }: MarkProps) {
 }
 
 /** The legend of the shapes. */
-function TimelineLegend({ hasIncidents }: { hasIncidents: boolean }) {
+function TimelineLegend({ outages }: { outages: readonly OutageSpan[] }) {
   return (
     <ul class="legend" aria-hidden="true">
       {Object.entries(SHAPES).map(([kind, shape]) => (
@@ -314,14 +365,19 @@ function TimelineLegend({ hasIncidents }: { hasIncidents: boolean }) {
           {kindTitle(kind)}
         </li>
       ))}
-      {hasIncidents && (
-        <li>
-          <svg viewBox="0 0 14 14" aria-hidden="true">
-            <rect class="incident-shade" width="14" height="14" />
+      {[...new Set(outages.map(({ isCertain }) => isCertain))].map((isCertain) => (
+        <li key={isCertain}>
+          <svg
+            viewBox="0 0 14 14"
+            aria-hidden="true"
+            class="outage"
+            data-certain={String(isCertain)}
+          >
+            <rect class="outage-band" width="14" height="14" />
           </svg>
-          incident
+          {isCertain ? "outage" : "possible outage"}
         </li>
-      )}
+      ))}
     </ul>
   );
 }

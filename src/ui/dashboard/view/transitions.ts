@@ -70,6 +70,12 @@ export interface Outage {
   readonly toMs: number | null;
 }
 
+/** A period in which the cluster did not accept writes, or may not have. */
+export interface OutageSpan extends Interval {
+  readonly label: string;
+  readonly isCertain: boolean;
+}
+
 export interface RoleSpan extends Interval {
   /**
    * `lost` means that the node was down or unresponsive, and `deposed` that it still acted as

@@ -1,6 +1,8 @@
 /** Collects the data of a report from all members and from data directories. */
 import type { ClientError, MembersAnswer, Transition } from "../../../client/index";
+import { causeOf } from "../causes";
 import type { FailedSource, NodeRecords, Omission, ReportData } from "../data";
+import { findNames } from "../names";
 import { splitRuns } from "../runs";
 import { align, alignTransitions } from "./clock";
 import {
@@ -81,7 +83,9 @@ export async function collect(options: CollectOptions): Promise<Collected> {
     members: memberships.toSorted((a, b) => b.index - a.index)[0] ?? null,
     ...{ failures, rejected },
   };
-  const nodes = findNodeIds(sources).map((id) => combineRecords(id, sources, ofCluster));
+  const found = findNodeIds(sources).map((id) => combineRecords(id, sources, ofCluster));
+  const names = findNames(found);
+  const nodes = found.map((node) => ({ ...node, name: names.get(node.id) ?? null }));
   const unattributed = [...failures.map(toFailedSource), ...rejected].filter(
     ({ source }) => !nodes.some((node) => !node.responded && isAt(node.address, source)),
   );
@@ -161,7 +165,7 @@ function combineRecords(id: number, sources: Sources, peers: readonly NodeReadin
   // A node that replaced this one in the same directory has kept its journal.
   const holder = own ?? sources.readings.find(hasRecords);
   const directories = sources.directories.filter(hasRecords);
-  const journal = mergeJournals([...directories, ...(holder ? [holder] : [])]);
+  const journal = mergeJournals([...directories, ...(holder ? [holder] : [])], Boolean(holder));
   const descriptions = [...(own ? [own] : []), ...peers].flatMap(
     ({ status }) => status?.nodes.filter((node) => node.id === id) ?? [],
   );
@@ -212,9 +216,18 @@ function alignResponses(reading: NodeReading | undefined): Responses {
 /** Joins the journals of one node, which overlap if they are copies of one directory. */
 function mergeJournals(
   journals: readonly { readonly transitions: readonly Transition[] }[],
+  responds: boolean,
 ): readonly Transition[] {
+  // A sign of life ends a copy, but its number goes to another transition if the node lives on.
+  const isSuperseded = (sign: Transition): boolean =>
+    responds ||
+    journals.some(({ transitions }) => (transitions.at(-1)?.wall_ms ?? 0) > sign.wall_ms);
   const all = journals
-    .map(({ transitions }) => transitions)
+    .map(({ transitions }) => {
+      const last = transitions.at(-1);
+      const isDropped = last && causeOf(last, "alive") && isSuperseded(last);
+      return isDropped ? transitions.slice(0, -1) : transitions;
+    })
     .sort((a, b) => (a[0]?.wall_ms ?? 0) - (b[0]?.wall_ms ?? 0))
     .flat();
   const byIdentity = new Map(all.map((one) => [`${one.node} ${one.seq} ${one.wall_ms}`, one]));

@@ -1,6 +1,6 @@
 /** Derives from the transitions what a node was doing at any moment. */
 import type { InspectAnswer, Transition } from "../../../client/index";
-import { FLAPPING, pausedMs, replacedId } from "../../../model/conditions";
+import { FLAPPING } from "../../../model/conditions";
 import type { NodeView } from "../../dashboard/view/node-view";
 import {
   clip,
@@ -10,7 +10,9 @@ import {
   type RoleSpan,
   roleSpans,
 } from "../../dashboard/view/transitions";
+import { causeOf } from "../causes";
 import type { NodeRecords } from "../data";
+import { findNames } from "../names";
 import { isExit, isStart, type Run, splitRuns } from "../runs";
 
 type Machine = InspectAnswer["machines"][number];
@@ -25,21 +27,39 @@ export interface NodeHistory {
 const PRESUMED_LEADER = "leader, according to its peers";
 const NOT_JOINED = "not a member yet";
 const REPLACED = "replaced";
+const REMOVED = "removed";
 
-/** Adds the replaced members whose records were lost with their disks. Sorted by ID. */
+const replacedId = (one: Transition): number | undefined => causeOf(one, "replaced")?.node;
+
+/** The members that a transition has, if it records a committed membership. */
+function committedIds(one: Transition): readonly number[] {
+  const members = one.to === "settled" ? causeOf(one, "members") : null;
+  return members ? [...members.nodes, ...members.learners] : [];
+}
+
+/** Returns when a node was first seen to be no longer a member, or undefined if it still is. */
+function removedMs(id: number, all: readonly Transition[]): number | undefined {
+  const indexes = all
+    .filter((one) => committedIds(one).includes(id))
+    .map(({ index }) => index ?? 0);
+  const lastIndex = indexes.length === 0 ? Number.POSITIVE_INFINITY : Math.max(...indexes);
+  return all.find((one) => (one.index ?? 0) > lastIndex && committedIds(one).length > 0)?.wall_ms;
+}
+
+/** Adds the members that left within the window and supplied no records. Sorted by ID. */
 export function withFormerMembers(
   nodes: readonly NodeRecords[],
   all: readonly Transition[],
+  { fromMs }: Interval,
 ): readonly NodeRecords[] {
-  const byId = new Map(nodes.map((records) => [records.id, records]));
-  // Newest first, so that a name passes along a chain of replacements.
-  for (const one of all.toReversed()) {
-    const id = replacedId(one);
-    if (id === null || byId.has(id)) continue;
-    const name = byId.get(Number(one.machine.split("/")[1]))?.name ?? null;
-    byId.set(id, { ...NO_RECORDS, id, name });
-  }
-  return [...byId.values()].sort((a, b) => a.id - b.id);
+  const names = findNames(nodes);
+  const former = new Set([
+    ...all.flatMap((one) => (one.wall_ms >= fromMs && replacedId(one)) || []),
+    ...[...new Set(all.flatMap(committedIds))].filter((id) => (removedMs(id, all) ?? 0) > fromMs),
+  ]);
+  for (const { id } of nodes) former.delete(id);
+  const added = [...former].map((id) => ({ ...NO_RECORDS, id, name: names.get(id) ?? null }));
+  return [...nodes, ...added].sort((a, b) => a.id - b.id);
 }
 
 const NO_RECORDS: Omit<NodeRecords, "id" | "name"> = {
@@ -73,13 +93,18 @@ export function nodeHistory(
   const stops = transitions.flatMap((one, at) =>
     isExit(one) ? [{ fromMs: one.wall_ms, toMs: transitions[at + 1]?.wall_ms ?? window.toMs }] : [],
   );
+  // A sign of life is the last record before a crash.
+  const crashes = transitions.flatMap((one, at) => {
+    const [sign, toMs] = [causeOf(one, "alive"), transitions[at + 1]?.wall_ms];
+    return sign && toMs ? [{ fromMs: one.wall_ms + sign.ms, toMs }] : [];
+  });
   const pauses = transitions.flatMap((one) => {
-    const lengthMs = pausedMs(one);
-    return lengthMs === null ? [] : [{ fromMs: one.wall_ms - lengthMs, toMs: one.wall_ms }];
+    const lengthMs = causeOf(one, "paused")?.ms;
+    return lengthMs === undefined ? [] : [{ fromMs: one.wall_ms - lengthMs, toMs: one.wall_ms }];
   });
   const as = (role: RoleSpan["role"], label: string) => (interval: Interval) =>
     clip({ ...interval, role, label, term: 0 }, window);
-  const replacements = all.filter((one) => replacedId(one) !== null);
+  const replacements = all.filter((one) => replacedId(one) !== undefined);
   const joinedMs = replacements.find(({ machine }) => machine === `member/${id}`)?.wall_ms;
   const replacedMs = replacements.find((one) => replacedId(one) === id)?.wall_ms;
   // Each layer covers those before it.
@@ -90,7 +115,9 @@ export function nodeHistory(
     ...unreachable.flatMap(as("lost", "unreachable")),
     ...roleSpans(transitions, [], recorded, { others, state: live?.state ?? null }),
     ...pauses.flatMap(as("lost", "paused")),
+    ...crashes.flatMap(as("lost", "down")),
     ...stops.flatMap(as("lost", "stopped")),
+    ...as("unknown", REMOVED)({ fromMs: removedMs(id, all) ?? window.toMs, toMs: window.toMs }),
     ...as("unknown", REPLACED)({ fromMs: replacedMs ?? window.toMs, toMs: window.toMs }),
   ];
   return { records, runs: splitRuns(transitions), spans: layers.reduce(cover, []) };
@@ -104,8 +131,9 @@ function presumedTenures(id: number, others: readonly Transition[]): readonly Ro
   const followed = runs.flatMap((run) =>
     run
       .filter(({ machine }) => machine === "raft")
-      .flatMap(({ reason, term, to, wall_ms }, at, changes): RoleSpan[] => {
-        if (to !== "follower.leased" || !reason.startsWith(`node ${id} is the leader`)) return [];
+      .flatMap((change, at, changes): RoleSpan[] => {
+        const { term, wall_ms } = change;
+        if (causeOf(change, "following")?.node !== id) return [];
         const toMs = (changes[at + 1] ?? run.at(-1))?.wall_ms ?? wall_ms;
         return [{ fromMs: wall_ms, toMs, role: "leader", term, label: PRESUMED_LEADER }];
       }),
@@ -166,10 +194,10 @@ export function isRecorded(history: NodeHistory, atMs: number): boolean {
   return role !== "lost" && role !== "unknown" && label !== PRESUMED_LEADER;
 }
 
-/** False before a node has replaced a member, and after it has been replaced. */
+/** False before a node has replaced a member, and after it has left. */
 export function isMember(history: NodeHistory, atMs: number): boolean {
   const label = spanAt(history, atMs)?.label;
-  return label !== NOT_JOINED && label !== REPLACED;
+  return label !== NOT_JOINED && label !== REPLACED && label !== REMOVED;
 }
 
 /** The node's transitions up to a moment, in the run that had started by then. */

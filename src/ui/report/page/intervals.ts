@@ -1,8 +1,10 @@
 /** Chooses the intervals of time that a report's page shows, and formats times in UTC. */
 import type { SlowRequest, Transition } from "../../../client/index";
 import { formatClockTime } from "../../dashboard/view/formats";
-import type { Interval } from "../../dashboard/view/transitions";
+import type { Interval, OutageSpan } from "../../dashboard/view/transitions";
 import type { ReportData } from "../data";
+import { VAGUE_MS_MIN } from "../story/moments";
+import type { Outage } from "../story/outages";
 import type { Incident } from "../story/story";
 
 /** A report is read in other time zones than it was written in. */
@@ -45,6 +47,25 @@ export function incidentInterval(
     fromMs: Math.max(window.fromMs, from_ms),
     toMs: Math.min(window.toMs, Math.max(window.fromMs, to_ms ?? from_ms, ...ends)),
   };
+}
+
+/** Splits an outage whose start or end is vague into what is certain and what is possible. */
+export function outageSpans(outage: Outage, window: Interval): readonly OutageSpan[] {
+  const { from_bounds, from_ms, scope, to_bounds, to_ms } = outage;
+  const narrow = ([earliestMs, latestMs]: readonly [number, number], atMs: number) =>
+    latestMs - earliestMs > VAGUE_MS_MIN
+      ? ([earliestMs, latestMs] as const)
+      : ([atMs, atMs] as const);
+  const [earliestMs, fromMs] = narrow(from_bounds, from_ms);
+  const [toMs, latestMs] =
+    to_bounds && to_ms ? narrow(to_bounds, to_ms) : [window.toMs, window.toMs];
+  const label = scope === "all" ? "unavailable" : "rejected";
+  const possible = { fromMs: earliestMs, toMs: latestMs, label: "", isCertain: false };
+  return [
+    ...(earliestMs < fromMs || toMs < latestMs ? [possible] : []),
+    // An outage of less than a millisecond is drawn too.
+    ...(fromMs <= toMs ? [{ fromMs, toMs: toMs + 1, label, isCertain: true }] : []),
+  ];
 }
 
 /** Extends an interval until the disks have recovered, which a node records with a delay. */

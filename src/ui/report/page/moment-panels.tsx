@@ -6,35 +6,11 @@ import { ClusterFigure, type LinkState } from "../../dashboard/panels/cluster-fi
 import { Panel } from "../../dashboard/panels/panel";
 import { RecordedLoadPanel } from "../../dashboard/panels/recorded-load-panel";
 import { Statecharts } from "../../dashboard/panels/statecharts";
-import { Timeline } from "../../dashboard/panels/timeline";
 import { formatClockTime } from "../../dashboard/view/formats";
-import { clip, isOpen } from "../../dashboard/view/transitions";
+import { isOpen } from "../../dashboard/view/transitions";
 import { isMember, isRecorded, machinesAt, nodeAt, transitionsUntil } from "./history";
-import { TIME_ZONE, timeTicks } from "./intervals";
+import { TIME_ZONE } from "./intervals";
 import type { ReportModel } from "./report-model";
-
-export function PastTimeline({ model }: { model: ReportModel }) {
-  const shown = model.shown.value;
-  const lanes = useMemo(
-    () =>
-      model.histories.map(({ records, spans }) => ({
-        id: records.id,
-        spans: spans.flatMap((span) => clip(span, shown)),
-      })),
-    [shown],
-  );
-  return (
-    <Timeline
-      transitions={model.transitions}
-      lanes={lanes}
-      shown={shown}
-      incidents={model.incidents}
-      ticks={timeTicks(shown)}
-      cursor={{ atMs: model.atMs.value, onMove: (atMs) => model.moveTo(atMs) }}
-      timeZone={TIME_ZONE}
-    />
-  );
-}
 
 export function PastCluster({ model }: { model: ReportModel }) {
   const { chosenNode, histories } = model;

@@ -14,15 +14,17 @@ const nodeTitle = ({ id, name }: NodeRecords): string =>
 const NODE_HEADINGS = ["Node", "Member", "Address", "Version", "Clock", "Records"];
 
 export function NodesPanel({ data }: { data: ReportData }) {
-  const responded = data.nodes.filter((node) => node.responded).length;
+  // Nothing can respond under the ID of a former member.
+  const expected = data.nodes.filter(({ id }) => !data.members?.removed.includes(id));
+  const responded = expected.filter((node) => node.responded).length;
   const created = `${formatDateTime(data.created_ms)} ${TIME_ZONE}`;
-  const note = `${responded} of ${data.nodes.length} responded at ${created}`;
+  const note = `${responded} of ${expected.length} responded at ${created}`;
   return (
     <Panel id="nodes" title="Nodes" note={note}>
       {data.nodes.length > 0 && (
         <Table label="Nodes and their records" headings={NODE_HEADINGS} numbers={0}>
           {data.nodes.map((node) => (
-            <tr key={node.id} data-responded={String(node.responded)}>
+            <tr key={node.id} data-silent={String(!node.responded && expected.includes(node))}>
               <td>{nodeTitle(node)}</td>
               <td>{describeMember(data, node.id)}</td>
               <td>{node.address ?? "unknown"}</td>

@@ -3,7 +3,12 @@ import { batch, computed, type Signal, signal } from "@preact/signals";
 import ELK from "elkjs/lib/elk-api";
 import type { Transition } from "../../../client/index";
 import { type DrawnChart, layOutChart } from "../../dashboard/view/chart-overview";
-import { type Interval, mergeTransitions, within } from "../../dashboard/view/transitions";
+import {
+  type Interval,
+  mergeTransitions,
+  type OutageSpan,
+  within,
+} from "../../dashboard/view/transitions";
 import type { PageContent } from "../page-content";
 import { findLostLinks, type LostLink } from "../story/absences";
 import { Records } from "../story/records";
@@ -14,6 +19,7 @@ import {
   centredOn,
   evidenceMs,
   incidentInterval,
+  outageSpans,
   recordedWindow,
   withRecovery,
 } from "./intervals";
@@ -24,8 +30,7 @@ export class ReportModel {
   readonly histories: readonly NodeHistory[];
   /** The transitions of all nodes in the window, oldest first. */
   readonly transitions: readonly Transition[];
-  /** The periods of the incidents. One that has not ended lasts until the end of the window. */
-  readonly incidents: readonly Interval[];
+  readonly outages: readonly OutageSpan[];
   readonly lostLinks: readonly LostLink[];
   /** The interval that the timeline, the plots and the slider cover. */
   readonly shown: Signal<Interval>;
@@ -52,13 +57,13 @@ export class ReportModel {
     );
     this.window = recordedWindow(data);
     this.transitions = within(all, this.window);
-    this.histories = withFormerMembers(data.nodes, all).map((records) =>
+    this.histories = withFormerMembers(data.nodes, all, this.window).map((records) =>
       nodeHistory(records, all, this.window),
     );
     this.lostLinks = findLostLinks(new Records(data));
-    this.incidents = story.incidents.map((incident) =>
-      incidentInterval({ ...incident, to_ms: incident.to_ms ?? this.window.toMs }, this.window),
-    );
+    this.outages = story.incidents
+      .flatMap(({ outages }) => outages)
+      .flatMap((outage) => outageSpans(outage, this.window));
     const times = story.incidents
       .map((incident) => withRecovery(incidentInterval(incident, this.window), this.transitions))
       .flatMap(({ fromMs, toMs }) => [fromMs, toMs]);

@@ -1,10 +1,8 @@
-/** The layout of a report's page, which begins with the story. */
+/** The layout of a report's page, which begins with the overview. */
 import { Logo, ThemeSelector } from "../../dashboard/panels/masthead-parts";
-import { Panel } from "../../dashboard/panels/panel";
-import { formatClockTime } from "../../dashboard/view/formats";
-import { formatDateTime, TIME_ZONE } from "./intervals";
-import { PastCluster, PastLoad, PastStatecharts, PastTimeline } from "./moment-panels";
+import { PastCluster, PastLoad, PastStatecharts } from "./moment-panels";
 import { DiagnosisPanel, NodesPanel, SettingsPanel } from "./node-panels";
+import { Overview } from "./overview";
 import type { ReportModel } from "./report-model";
 import { SlowRequestsPanel } from "./slow-requests-panel";
 import { TimeControl } from "./time-control";
@@ -23,11 +21,10 @@ export function ReportPage({ model }: { model: ReportModel }) {
         </div>
       </header>
       <main>
-        <StoryPanel model={model} />
+        <Overview model={model} />
         {model.histories.length > 0 && (
           <div class="row">
             <TimeControl model={model} />
-            <PastTimeline model={model} />
             <div class="row cluster-row">
               <PastCluster model={model} />
               <PastLoad model={model} />
@@ -46,43 +43,5 @@ export function ReportPage({ model }: { model: ReportModel }) {
         </p>
       </main>
     </>
-  );
-}
-
-function StoryPanel({ model }: { model: ReportModel }) {
-  const { data, story } = model.content;
-  const window = `${formatDateTime(data.from_ms)} to ${formatDateTime(data.to_ms)} ${TIME_ZONE}`;
-  return (
-    <Panel id="story" title="What happened" note={window}>
-      <div class="story">
-        {story.sentences.map((text, at) => (
-          <p key={`${at}-${text}`}>{text}</p>
-        ))}
-      </div>
-      {story.incidents.length > 0 && (
-        <ul class="incidents">
-          {story.incidents.map((incident) => (
-            <li key={`${incident.title}-${incident.from_ms}`}>
-              <button type="button" onClick={() => model.focus(incident)}>
-                Go to incident at {formatClockTime(incident.from_ms, TIME_ZONE).slice(0, 8)}:{" "}
-                {incident.title}
-              </button>
-              {/* The story describes only the most serious incidents. */}
-              {!story.sentences.includes(incident.text) && <p>{incident.text}</p>}
-            </li>
-          ))}
-        </ul>
-      )}
-      {story.caveats.length > 0 && (
-        <div class="caveats">
-          <h3>What the records cannot tell</h3>
-          <ul>
-            {story.caveats.map((text) => (
-              <li key={text}>{text}</li>
-            ))}
-          </ul>
-        </div>
-      )}
-    </Panel>
   );
 }

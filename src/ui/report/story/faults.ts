@@ -21,6 +21,8 @@ export type FaultKind =
   | "overload"
   | "unstable"
   | "disk_replaced"
+  /** A node replaced itself, because its data was damaged or outdated. */
+  | "damaged"
   | "membership"
   | "transfer"
   /** The records show an election or an outage, but no cause. */
@@ -29,16 +31,16 @@ export type FaultKind =
 export interface Fault extends Period {
   readonly kind: FaultKind;
   readonly nodes: readonly number[];
-  /** The bounds of `fromMs`, if it is uncertain. */
-  readonly start?: Moment;
+  /** The bounds of `fromMs`. */
+  readonly start: Moment;
   /** A short clause, such as "node 2 was frozen". */
   readonly title: string;
-  /** Sentences without capitals and periods, in which nodes have their IDs. */
+  /** Sentences without capitals and periods. */
   readonly sentences: readonly string[];
   /** An effect on the clients of one node, which is not an outage of the cluster. */
   readonly localEffect?: string;
-  /** What happened at the end of the fault. It follows the sentences on its effects. */
-  readonly ending?: string;
+  /** What happened at the end of the fault. They follow the sentences on its effects. */
+  readonly endings?: readonly string[];
   /** What the records do not show about it. */
   readonly caveat?: string;
 }

@@ -1,61 +1,48 @@
 /** Collects the faults, and attributes each interruption of writes to the fault that caused it. */
-import { formatNodes } from "../../../base/wording";
-import {
-  type Absence,
-  describeAbsence,
-  findAbsences,
-  findLostLinks,
-  type LostLink,
-  SAMPLE_MS,
-} from "./absences";
-import {
-  describeMemberChanges,
-  describeReplacement,
-  findDiskFaults,
-  findMemberChanges,
-  findReplacements,
-  findStrain,
-  rejectionOf,
-} from "./conditions";
+import { describeCause } from "../../../model/causes";
+import { STALL_SAMPLE_MS } from "../../../model/conditions";
+import { causeOf } from "../causes";
+import { CLOSE_MS_MAX, findAbsences, findLostLinks, type LostLink } from "./absences";
+import { findConditions, rejectionOf } from "./conditions";
 import type { Fault, FaultKind } from "./faults";
-import { findTenures, type Tenure } from "./leaders";
-import { cover, formatTime, groupOverlapping, NEVER_MS, overlaps, type Period } from "./moments";
+import { findTenures, HANDOVER_MS_MAX } from "./leaders";
+import { describeMembers, findMemberChanges } from "./members";
+import { around, cover, formatMoment, groupOverlapping, onsetOf, overlaps } from "./moments";
 import { findInterruptions, type Interruption } from "./outages";
 import { findPartitions } from "./partitions";
 import type { Records } from "./records";
+import { describeStops } from "./stops";
 
 export interface FaultWithEffects {
   readonly fault: Fault;
   readonly interruptions: readonly Interruption[];
 }
 
-const ABSENT: readonly FaultKind[] = [
-  "killed",
-  "shutdown",
-  "failed",
-  "exited",
-  "silent",
-  "frozen",
-  "disk_replaced",
-];
-/** A node that shuts down transfers leadership first, and then finishes its requests. */
-const SHUTDOWN_MS_MAX = 3_000;
-/** A slow disk is recorded only after several slow syncs. */
-const DISK_NOTICE_MS_MAX = 2_000;
-
 export function findIncidents(records: Records) {
-  const links = findLostLinks(records);
-  const absences = findAbsences(records, links);
+  const allLinks = findLostLinks(records);
+  const absences = findAbsences(records, allLinks);
   const tenures = findTenures(records, absences);
+  const changes = findMemberChanges(records);
+  // The other members disconnect and refuse a node that has been removed.
+  const links = allLinks.filter(
+    ({ node, peer, toMs }) =>
+      !changes.some(
+        (each) =>
+          each.change === "removed" &&
+          (each.node === node || each.node === peer) &&
+          each.atMs <= toMs + CLOSE_MS_MAX,
+      ),
+  );
   const faults = [
-    ...findMemberFaults(records, { absences, links, tenures }),
+    ...describeStops(records, absences, changes, tenures),
+    ...describeMembers(records, changes, tenures),
+    ...findRefusals(records, links),
     ...findPartitions({ records, links, absences, tenures }),
-    ...findDiskFaults(records),
-    ...findStrain(records),
+    ...findConditions(records),
   ];
   const effects = new Map<Fault, Interruption[]>(faults.map((fault) => [fault, []]));
   for (const interruption of findInterruptions(records, tenures, absences)) {
-    const cause = causeOf(interruption, faults);
+    const cause = blame(records, interruption, faults);
     effects.set(cause, [...(effects.get(cause) ?? []), interruption]);
   }
   const incidents = [...effects].map(
@@ -64,158 +51,74 @@ export function findIncidents(records: Records) {
   return { incidents, tenures };
 }
 
-interface Evidence {
-  readonly absences: readonly Absence[];
-  readonly links: readonly LostLink[];
-  readonly tenures: readonly Tenure[];
-}
-
-/** Describes the nodes that were absent, replaced, added, removed or refused. */
-function findMemberFaults(
-  records: Records,
-  { absences, links, tenures }: Evidence,
-): readonly Fault[] {
-  const changes = findMemberChanges(records);
-  const replacements = findReplacements(records);
-  const removedMs = (id: number): number =>
-    changes.find(({ change, node }) => node === id && change === "was removed")?.atMs ?? NEVER_MS;
-  // A node exits when it is removed.
-  const stops = absences
-    .filter(({ node, start }) => start.latestMs < removedMs(node))
-    .map((absence): Fault => {
-      const fault = describeAbsence(absence, subjectOf(absence, tenures));
-      const toMs = removedMs(absence.node);
-      if (absence.toMs < toMs - SAMPLE_MS || toMs === NEVER_MS) return fault;
-      return {
-        ...fault,
-        toMs,
-        ending: `node ${absence.node} did not return before it was removed`,
-      };
-    });
-  const lastStop = (id: number): Fault | undefined =>
-    stops.findLast(
-      ({ kind, nodes, toMs }) =>
-        nodes.includes(id) && kind !== "frozen" && toMs >= removedMs(id) - DISK_NOTICE_MS_MAX * 5,
-    );
-  const isReplaced = (id: number): boolean =>
-    replacements.some(({ newId, oldId }) => id === oldId || id === newId);
-  return [
-    ...stops.filter((stop) => !replacements.some(({ oldId }) => lastStop(oldId) === stop)),
-    ...replacements.map((each) => describeReplacement(each, changes, lastStop(each.oldId))),
-    ...describeMemberChanges(changes.filter(({ node }) => !isReplaced(node))),
-    ...findRefusals(
-      links.filter(
-        ({ node, peer }) =>
-          ![node, peer].some((id) => replacements.some(({ oldId }) => oldId === id)),
-      ),
-    ),
-  ];
-}
-
-function subjectOf({ kind, node, start }: Absence, tenures: readonly Tenure[]): string {
-  const slackMs = kind === "shutdown" || kind === "exited" ? SHUTDOWN_MS_MAX : 0;
-  const wasLeader = tenures.some(({ fromMs, leader, resigned, stop }) => {
-    const hasTransferred = resigned?.to === "leader.transferring";
-    return (
-      leader === node &&
-      fromMs <= start.atMs &&
-      stop.latestMs + (hasTransferred ? slackMs : 0) >= start.earliestMs
-    );
+function findRefusals(records: Records, links: readonly LostLink[]): readonly Fault[] {
+  const refusals = links.flatMap(({ node, refusal, toMs }) => {
+    const cause = causeOf(refusal, "refused", "refusing");
+    const fromMs = refusal?.wall_ms ?? toMs;
+    return cause && toMs - fromMs > STALL_SAMPLE_MS ? [{ node, cause, fromMs, toMs }] : [];
   });
-  return wasLeader ? `the leader, node ${node},` : `node ${node}`;
-}
-
-function findRefusals(links: readonly LostLink[]): readonly Fault[] {
-  const refusals = links.flatMap(({ node, peer, refusal, toMs }) =>
-    refusal !== null && toMs - refusal.wall_ms > SAMPLE_MS
-      ? [{ node, peer, refusal, fromMs: refusal.wall_ms, toMs }]
-      : [],
-  );
   return groupOverlapping(refusals).map((group) => {
-    const [{ fromMs, node, peer, refusal }] = group;
-    const title = `a connection between ${formatNodes([node, peer])} was refused`;
-    const sentences = [`${title} at ${formatTime(fromMs)}: ${asSeenBy(node, refusal.reason)}`];
-    return { kind: "refused", nodes: [node, peer], title, sentences, ...cover(group) };
+    const [{ cause, fromMs, node }] = group;
+    const [nodes, start] = [[node, cause.node], around(fromMs)];
+    const title = `a connection between ${records.nodes(nodes)} was refused`;
+    const why = describeCause(cause, records.voiceOf(node));
+    const sentences = [`${title} ${formatMoment(start)}: ${why}`];
+    return { kind: "refused", nodes, title, start, sentences, ...cover(group) };
   });
 }
 
-/** Rewrites a node's own reason in the third person. */
-export const asSeenBy = (node: number, reason: string): string =>
-  reason.replaceAll("this node", `node ${node}`);
+const ABSENT: readonly FaultKind[] = ["killed", "shutdown", "failed", "exited", "silent", "frozen"];
+/** A node notices that its disk has stalled only once a write has waited for it. */
+const DISK_NOTICE_MS_MAX = 2_000;
 
-const onsetOf = ({ fromMs, start }: Fault): Period => ({
-  fromMs: start?.earliestMs ?? fromMs,
-  toMs: start?.latestMs ?? fromMs,
-});
-
-/**
- * Prefers what happened to the leader, and then the latest fault that can have cost it its quorum.
- */
-function causeOf(interruption: Interruption, faults: readonly Fault[]): Fault {
+/** Prefers what happened to the leader, and then what can have cost it its quorum. */
+function blame(records: Records, interruption: Interruption, faults: readonly Fault[]): Fault {
   const { before, blocked, elected, fromMs, start, toMs } = interruption;
-  const onset = { fromMs: start.earliestMs, toMs: start.latestMs };
-  const latest = (
-    kinds: readonly FaultKind[],
-    slackMs: number,
-    leader?: number,
-  ): Fault | undefined =>
-    faults
-      .filter(
-        (each) =>
-          kinds.includes(each.kind) &&
-          overlaps({ ...each, fromMs: onsetOf(each).fromMs }, onset, slackMs),
-      )
-      .filter(({ nodes }) => leader === undefined || nodes[0] === leader)
-      .sort((a, b) => Math.abs(a.fromMs - fromMs) - Math.abs(b.fromMs - fromMs))[0];
-  const own = (kind: FaultKind, title: string, detail: string): Fault => ({
-    ...{ kind, nodes: [before.leader], title, fromMs, toMs },
-    sentences: [`${title} at ${formatTime(fromMs)}${detail}`],
-  });
   const { leader, resigned } = before;
+  /** Returns the matching fault that was in progress at the start, and began closest to it. */
+  const nearest = (kinds: readonly FaultKind[], slackMs: number, matches = (_: Fault) => true) =>
+    faults
+      .filter((each) => kinds.includes(each.kind) && matches(each))
+      .filter((each) =>
+        overlaps({ ...each, fromMs: each.start.earliestMs }, onsetOf(start), slackMs),
+      )
+      .sort((a, b) => Math.abs(a.fromMs - fromMs) - Math.abs(b.fromMs - fromMs))[0];
+  const hitsLeader = ({ kind, nodes }: Fault): boolean =>
+    kind === "cut_off" ? nodes[0] === leader : nodes.includes(leader);
+  const own = (kind: FaultKind, title: string): Fault => ({
+    ...{ kind, nodes: [leader], title, start, fromMs, toMs },
+    sentences: [`${title} ${formatMoment(start)}`],
+  });
   const rejection = rejectionOf(interruption);
   if (rejection !== null)
-    return (rejection.kind === "disk_full" && latest(["disk_full"], SAMPLE_MS)) || rejection;
-  const isTransfer =
-    blocked === null &&
-    (resigned?.to?.startsWith("leader.") || elected[0]?.campaign?.event === "TimeoutNow");
-  if (isTransfer) {
-    const isFull = resigned?.reason.includes("disk is full");
-    const cause = isFull
-      ? latest(["disk_full"], SAMPLE_MS)
-      : latest(["shutdown", "exited", "disk_replaced"], SHUTDOWN_MS_MAX, leader);
+    return (rejection.kind === "disk_full" && nearest(["disk_full"], STALL_SAMPLE_MS)) || rejection;
+  const resignation = causeOf(resigned, "transferring", "leaving", "no_progress", "no_quorum");
+  const wasChosen = causeOf(elected[0]?.campaign, "chosen") !== null;
+  const isTransfer = resignation?.kind === "transferring" || resignation?.kind === "leaving";
+  const isPlanned = resigned ? isTransfer && resigned.wall_ms <= start.latestMs : wasChosen;
+  if (blocked === null && isPlanned) {
+    const isFull = resignation?.kind === "transferring" && resignation.code === "disk_full";
+    const kinds: readonly FaultKind[] = isFull ? ["disk_full"] : ["shutdown", "exited"];
     return (
-      cause ??
-      own(
-        "transfer",
-        `node ${leader} transferred leadership`,
-        isFull ? ", because its disk was full" : "",
-      )
+      nearest(["membership"], STALL_SAMPLE_MS, hitsLeader) ??
+      nearest(kinds, HANDOVER_MS_MAX, (each) => hitsLeader(each) && each.toMs > fromMs) ??
+      own("transfer", `${records.nodes([leader])} transferred leadership`)
     );
   }
-  const isStall =
-    blocked !== null ||
-    resigned?.event === "progress.stalled" ||
-    resigned?.reason.includes("disk is stalled");
-  const lostQuorum =
-    elected.length === 0 ||
-    toMs - fromMs > SHUTDOWN_MS_MAX ||
-    resigned?.event === "quorumCheck.due";
+  const isStall = blocked !== null || resignation !== null;
+  const beganThen = (each: Fault) => overlaps(onsetOf(each.start), onsetOf(start), STALL_SAMPLE_MS);
   const cause =
-    latest(ABSENT, SAMPLE_MS / 2, leader) ??
-    latest(["cut_off"], SAMPLE_MS / 2, leader) ??
-    (isStall ? latest(["slow_disk"], DISK_NOTICE_MS_MAX) : undefined) ??
-    (lostQuorum
-      ? faults.findLast(
-          (each) =>
-            [...ABSENT, "cut_off"].includes(each.kind) && overlaps(onsetOf(each), onset, SAMPLE_MS),
-        )
-      : undefined);
-  if (cause !== undefined) return cause;
-  const caveat =
-    `the records show no cause for the interruption at ${formatTime(fromMs)}: a ` +
-    "network fault or a pause of a second or two leaves no other trace";
-  const unexplained = blocked
-    ? own("unexplained", "writes stalled", `: ${asSeenBy(blocked.node, blocked.first.reason)}`)
-    : own("unexplained", `the leader, node ${leader}, lost contact with its followers`, "");
-  return { ...unexplained, caveat };
+    nearest(ABSENT, CLOSE_MS_MAX, hitsLeader) ??
+    nearest(["cut_off"], CLOSE_MS_MAX, hitsLeader) ??
+    nearest([...ABSENT, "cut_off"], STALL_SAMPLE_MS, beganThen) ??
+    (isStall ? nearest(["slow_disk"], DISK_NOTICE_MS_MAX) : undefined);
+  const symptom = blocked
+    ? "writes stalled"
+    : `the leader, ${records.nodes([leader])}, stopped committing`;
+  return (
+    cause ?? {
+      ...own("unexplained", `${symptom} for an unknown reason`),
+      caveat: "a network fault or a pause of a second or two leaves no trace but its effect",
+    }
+  );
 }

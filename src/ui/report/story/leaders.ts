@@ -1,12 +1,13 @@
 /**
- * Reconstructs who was the leader, from when each could commit, and until when. The nodes do not
- * record single commits, so these times are derived from elections, timeouts and exits.
+ * Reconstructs who was the leader, from when each could commit, and until when. Nodes record the
+ * first commit of a term. The last one is derived from timeouts and exits.
  */
 import type { Transition } from "../../../client/index";
-import { commitGapMs } from "../../../model/conditions";
-import { type Absence, CLOSE_MS_MAX, lastContact } from "./absences";
+import { causeOf, isFromEarlierRelease } from "../causes";
+import { type Absence, CLOSE_MS_MAX } from "./absences";
 import {
   around,
+  between,
   instant,
   type Moment,
   NEVER,
@@ -15,7 +16,7 @@ import {
   overlaps,
   type Period,
 } from "./moments";
-import { durationIn, nodeIn, peerOf, type Records, type Span } from "./records";
+import type { Records, Span } from "./records";
 
 /** The period in which one leader could commit writes. */
 export interface Tenure extends Period {
@@ -31,97 +32,80 @@ export interface Tenure extends Period {
   readonly resigned: Transition | null;
 }
 
-/** The time that a new leader may need to commit once its followers have responded. */
-const FIRST_COMMIT_MS_MAX = 100;
+/** The time that a new leader needs to commit once its followers have responded. */
+const FIRST_COMMIT_MS = 100;
+/** A leader can stop working this long before its peers notice, while its memory is freed. */
+const UNNOTICED_MS_MAX = 1_000;
 
 export const quorumOf = (voters: readonly number[]): number => Math.floor(voters.length / 2) + 1;
 
-const isLeader = (state: string): boolean => state.startsWith("leader");
-const isFollowing = (state: string): boolean => state === "follower.leased";
-
-/** Returns the tenures by ascending term. */
+/** Returns the tenures by ascending term. A leader that is known not to have committed has none. */
 export function findTenures(records: Records, absences: readonly Absence[]): readonly Tenure[] {
-  const raft = records.all("raft");
-  const led = records.ids.flatMap((id) => records.spans(id, "raft", isLeader));
-  const followed = records.ids.flatMap((id) => records.spans(id, "raft", isFollowing));
-  const leaders = new Map<number, number | null>([
-    ...followed.map(({ first }) => [first.term, nodeIn(first)] as const),
+  const led = records.ids.flatMap((id) => records.spans(id, "raft", (to) => /^leader/.test(to)));
+  const followed = records.ids.flatMap((id) =>
+    records.spans(id, "raft", (to) => to === "follower.leased", true),
+  );
+  const leaders = new Map([
+    ...followed.map(({ first }) => [first.term, causeOf(first, "following")?.node] as const),
     ...led.map(({ first, node }) => [first.term, node] as const),
   ]);
+  const [raft, commits] = [records.all("raft"), records.all("commits")];
   const tenures: Tenure[] = [];
+  let lastCommitMs = NEVER_MS;
   for (const [term, leader] of [...leaders].sort(([a], [b]) => b - a)) {
-    if (leader === null) continue;
     const own = led.find(({ first }) => first.term === term);
     const followers = followed.filter(({ first }) => first.term === term);
-    const start = own ? firstCommit(records, own, followers) : firstContact(raft, term, followers);
-    const resigned = own ? resignation(own) : null;
-    const next = tenures[0]?.start.latestMs ?? NEVER_MS;
+    const commit = commits.find((each) => each.term === term && isFirstCommit(each, own));
+    const began = firstCommit(commit, own, followers, raft);
+    if (leader === undefined || began === null) continue;
     const exits = absences
-      .filter(({ toMs }) => toMs > start.atMs)
-      .filter(
-        ({ kind, node, start: { latestMs } }) =>
-          node === leader && kind !== "frozen" && latestMs >= (own?.fromMs ?? start.earliestMs),
-      )
+      .filter(({ kind, node, toMs }) => node === leader && toMs > began.atMs && kind !== "frozen")
       .map((absence) => absence.start);
-    const lostQuorum = lostFollowers({ records, absences, followers, leader, start });
-    const stop = lastCommit({ resigned, lostQuorum, exit: nth(exits, 1), nextMs: next });
-    const campaign = own ? campaignOf(own) : null;
-    const period = { fromMs: start.atMs, toMs: stop.atMs };
+    const resigned = own ? resignation(own) : null;
+    const lostQuorum = lostFollowers(records, absences, followers, { leader, start: began });
+    const nextMs = tenures[0]?.start.latestMs ?? NEVER_MS;
+    const noticed = lastCommit({ resigned, lostQuorum, exit: nth(exits, 1), nextMs });
+    const isEarlier = !resigned && noticed.atMs - lastCommitMs < UNNOTICED_MS_MAX;
+    const earliestMs = Math.min(noticed.earliestMs, isEarlier ? lastCommitMs : NEVER_MS);
+    const stop = nth([{ ...noticed, earliestMs }, around(began.earliestMs)], 2);
+    const start = nth([began, around(stop.latestMs)], 1);
     tenures.unshift({
-      term,
-      leader,
-      start,
-      stop,
-      won: own?.first ?? null,
-      campaign,
-      resigned,
-      ...period,
+      ...{ term, leader, start, stop, resigned, fromMs: start.atMs, toMs: stop.atMs },
+      ...{ won: own?.first ?? null, campaign: own ? campaignOf(own) : null },
     });
+    const gapMs = causeOf(commit, "first_commit", "resumed")?.ms;
+    lastCommitMs = commit && gapMs ? commit.wall_ms - gapMs : NEVER_MS;
   }
   return tenures;
 }
 
-/** Without a record of its first commit, a leader commits when a quorum has accepted an entry. */
-function firstCommit(
-  records: Records,
-  { first, run, toMs }: Span,
-  followers: readonly Span[],
-): Moment {
-  const voters = records.votersAt(first.wall_ms);
-  const accepted = voters.flatMap((voter) => {
-    if (voter === first.node) return [around(first.wall_ms)];
-    const reply = run.transitions.find(
-      (each) =>
-        each.seq > first.seq &&
-        each.term === first.term &&
-        each.to === "replicate" &&
-        peerOf(each) === voter,
-    );
-    // The replies to a leader are not recorded while its replicator flaps.
-    const contact = reply ?? followers.find(({ node }) => node === voter)?.first;
-    return contact ? [around(contact.wall_ms)] : [];
-  });
-  const resumed = run.transitions.find(
-    ({ machine, term }) => machine === "commits" && term === first.term,
-  );
-  // The first leader of a run records only later gaps.
-  if (resumed && resumed.wall_ms - (commitGapMs(resumed) ?? 0) <= first.wall_ms)
-    return around(resumed.wall_ms);
-  const atMs = Math.min(nth(accepted, quorumOf(voters)).atMs, toMs, records.endMs);
-  return { atMs, earliestMs: first.wall_ms, latestMs: atMs + FIRST_COMMIT_MS_MAX };
-}
+/** Earlier releases record the first commit of a term like any other that ends a wait. */
+const isFirstCommit = (commit: Transition, own: Span | undefined): boolean =>
+  causeOf(commit, "first_commit") !== null ||
+  commit.wall_ms - (causeOf(commit, "resumed")?.ms ?? 0) <= (own?.fromMs ?? 0);
 
-/** Without the leader's journal, its election lies between a vote and the first message. */
-function firstContact(
-  raft: readonly Transition[],
-  term: number,
+/** Returns null if the leader's own records show that it never committed. */
+function firstCommit(
+  commit: Transition | undefined,
+  own: Span | undefined,
   followers: readonly Span[],
-): Moment {
-  const atMs = Math.min(...followers.map(({ fromMs }) => fromMs));
-  const vote = raft.find((each) => each.term === term && each.reason.startsWith("voted for"));
-  const before = raft.findLast((each) => each.term < term && each.to === "leader.serving");
-  const earliestMs = Math.min(atMs, (vote ?? before)?.wall_ms ?? atMs);
-  return { atMs, earliestMs, latestMs: atMs + FIRST_COMMIT_MS_MAX };
+  raft: readonly Transition[],
+): Moment | null {
+  const elected = own ?? followers.toSorted((a, b) => a.fromMs - b.fromMs)[0];
+  if (elected === undefined) return null;
+  if (commit !== undefined && commit.node === own?.node) return around(commit.wall_ms);
+  const { first, fromMs, left, run } = elected;
+  // Without the leader's journal, its election lies after a vote, or else after the previous one.
+  const before = raft.findLast(
+    (each) =>
+      each.wall_ms <= fromMs &&
+      (each.term === first.term ? causeOf(each, "voted") : causeOf(each, "won", "following")),
+  );
+  const earliestMs = own?.fromMs ?? before?.wall_ms ?? fromMs;
+  if (commit !== undefined) return { atMs: fromMs, earliestMs, latestMs: commit.wall_ms };
+  if (isFromEarlierRelease(first)) return around(fromMs, fromMs - earliestMs, FIRST_COMMIT_MS);
+  const isComplete = left !== null || run.exit !== null || run.toMs === NEVER_MS;
+  return own && isComplete ? null : { atMs: fromMs, earliestMs, latestMs: NEVER_MS };
 }
 
 function resignation({ inside, left }: Span): Transition | null {
@@ -133,46 +117,45 @@ function resignation({ inside, left }: Span): Transition | null {
 const campaignOf = ({ first, run }: Span): Transition | null =>
   run.transitions.findLast(
     ({ from, machine, seq }) =>
-      seq <= first.seq && machine === "raft" && !/^(preCandidate|candidate)$/.test(from ?? ""),
+      seq <= first.seq && machine === "raft" && from !== "preCandidate" && from !== "candidate",
   ) ?? null;
 
-interface Following {
-  readonly records: Records;
-  readonly absences: readonly Absence[];
-  readonly followers: readonly Span[];
-  readonly leader: number;
-  readonly start: Moment;
+/** Returns when a node last had contact with its leader, or a leader with its quorum. */
+export function lastContact(left: Transition | null): Moment {
+  if (left === null) return NEVER;
+  const cause = causeOf(left, "lease_ended", "no_quorum");
+  if (cause === null) return around(left.wall_ms, CLOSE_MS_MAX);
+  const endMs = left.wall_ms - cause.ms;
+  // The peer may have worked until the next heartbeat, which is a third of the timeout at most.
+  if (cause.kind === "lease_ended") return around(endMs, CLOSE_MS_MAX, cause.ms / 3);
+  // The check covers one election timeout, and the check before it succeeded.
+  return between(endMs - cause.ms - CLOSE_MS_MAX, endMs + cause.ms / 3);
 }
 
 /** Returns when the leader had finally lost too many followers to have a quorum. */
-function lostFollowers({ absences, followers, leader, records, start }: Following): Moment {
+function lostFollowers(
+  records: Records,
+  absences: readonly Absence[],
+  followers: readonly Span[],
+  { leader, start }: Pick<Tenure, "leader" | "start">,
+): Moment {
   const lastMs = Math.max(start.atMs, ...followers.map(({ toMs }) => toMs));
   const voters = records.votersAt(lastMs);
   const losses = voters
     .filter((id) => id !== leader)
     .map((id) => {
       const last = followers.findLast(({ node }) => node === id);
-      const absent = absences.filter(({ node }) => node === id);
-      if (last === undefined) {
-        // A node without records followed the leader for as long as it was not seen to be absent.
-        const final = absent.findLast((each) =>
-          overlaps(each, instant(Math.min(lastMs, records.endMs)), CLOSE_MS_MAX),
-        );
-        return final?.start ?? (records.runAt(id, lastMs) ? null : NEVER);
-      }
-      const during = absent.filter(({ fromMs, kind, toMs }) =>
-        kind === "frozen"
-          ? overlaps({ fromMs, toMs }, instant(last.toMs), CLOSE_MS_MAX)
-          : fromMs >= last.fromMs,
+      // A node without records followed the leader for as long as it was not seen to be absent.
+      const end = instant(Math.min(last?.toMs ?? lastMs, records.endMs));
+      const absent = absences.filter(
+        (each) =>
+          each.node === id &&
+          (overlaps(each, end, CLOSE_MS_MAX) || (last?.left === null && each.fromMs >= last.toMs)),
       );
-      return nth([lastContact(last), ...during.map((each) => each.start)], 1);
+      return nth([lastContact(last?.left ?? null), ...absent.map((each) => each.start)], 1);
     });
-  // A follower that goes from one leader to the next in one step records nothing.
-  const known = losses.map((loss) => loss ?? NEVER);
-  const lost = nth(known, voters.length - quorumOf(voters) + 1);
-  if (lost.atMs !== NEVER_MS) return lost;
-  const seen = known.filter(({ atMs }) => atMs !== NEVER_MS);
-  return { ...NEVER, earliestMs: Math.min(NEVER_MS, ...seen.map(({ earliestMs }) => earliestMs)) };
+  const lost = nth(losses, voters.length - quorumOf(voters) + 1);
+  return lost.atMs === NEVER_MS ? { ...NEVER, earliestMs: nth(losses, 1).earliestMs } : lost;
 }
 
 interface Ending {
@@ -185,22 +168,49 @@ interface Ending {
 
 /** A leader commits until it resigns, exits or loses its quorum, whichever comes first. */
 function lastCommit({ exit, lostQuorum, nextMs, resigned }: Ending): Moment {
-  const isTransfer = resigned?.to?.startsWith("leader.") && resigned.wall_ms <= lostQuorum.atMs;
-  if (resigned !== null && isTransfer) return around(resigned.wall_ms);
-  const causes = [exit, lostQuorum.atMs === NEVER_MS ? NEVER : lostQuorum];
-  if (resigned?.event === "progress.stalled") {
-    causes.push(around(resigned.wall_ms - durationIn(resigned), 1_000, 1_000));
-  } else if (resigned?.event === "quorumCheck.due") {
-    // The check covers one election timeout, and the check before it succeeded.
-    const timeoutMs = durationIn(resigned);
-    const checked = around(resigned.wall_ms - 1.5 * timeoutMs, timeoutMs, timeoutMs / 2);
-    if (lostQuorum.atMs > checked.latestMs + timeoutMs / 3) causes.push(checked);
-  } else if (resigned !== null) {
-    causes.push(around(resigned.wall_ms));
-  }
-  const stop = nth(causes, 1);
+  const cause = causeOf(resigned, "transferring", "leaving", "no_progress", "no_quorum");
+  const atMs = resigned?.wall_ms ?? NEVER_MS;
+  const isTransfer = cause?.kind === "transferring" || cause?.kind === "leaving";
+  if (isTransfer && atMs <= lostQuorum.atMs) return around(atMs);
+  const ends = [exit, lostQuorum.atMs === NEVER_MS ? NEVER : lostQuorum, around(atMs)];
+  if (cause?.kind === "no_progress") ends.push(around(atMs - cause.ms, 1_000, 1_000));
+  // The followers date the loss of a quorum better, unless they still heard the leader.
+  if (cause?.kind === "no_quorum" && lostQuorum.atMs > lastContact(resigned).latestMs)
+    ends.push(lastContact(resigned));
+  const stop = nth(ends, 1);
   if (stop.atMs <= nextMs) return stop;
   // Only the next election shows that the tenure ended.
-  const earliestMs = Math.min(nextMs, lostQuorum.earliestMs);
+  const earliestMs = Math.min(nextMs, lostQuorum.earliestMs, stop.earliestMs);
   return { atMs: earliestMs, earliestMs, latestMs: nextMs };
+}
+
+/** Earlier releases record a shutdown only up to this long after its transfer of leadership. */
+export const HANDOVER_MS_MAX = 3_000;
+
+/** Names the nodes to which something happened, and says whether the leader was among them. */
+export function subjectOf(
+  records: Records,
+  tenures: readonly Tenure[],
+  events: readonly { readonly node: number; readonly start: Moment }[],
+): { readonly nodes: readonly number[]; readonly subject: string } {
+  const leader = events.find(({ node, start }) =>
+    tenures.some(
+      (each) =>
+        each.leader === node &&
+        each.start.atMs <= start.atMs &&
+        each.stop.latestMs + CLOSE_MS_MAX >= start.atMs,
+    ),
+  )?.node;
+  const nodes = [...new Set([...(leader ? [leader] : []), ...events.map(({ node }) => node)])];
+  const names = records.nodes(nodes);
+  const voters = records.votersAt(events[0]?.start.atMs ?? 0);
+  if (
+    nodes.length > 1 &&
+    nodes.length === voters.length &&
+    voters.every((id) => nodes.includes(id))
+  )
+    return { nodes, subject: `all ${nodes.length} nodes` };
+  if (leader === undefined) return { nodes, subject: names };
+  const subject = nodes.length === 1 ? `the leader, ${names},` : `${names}, including the leader,`;
+  return { nodes, subject };
 }

@@ -7,17 +7,9 @@ import { cover, instant, overlaps, type Period } from "./moments";
 /** A write that takes this long is worth a mention. */
 const SLOW_WRITE_MS_MIN = 100;
 
-/** In a busy cluster, commits are this close to each other on average. */
-const BUSY_COMMIT_INTERVAL_MS = 150;
-
-/** Whether a node saw frequent commits around a time. False if its load is not recorded. */
-export function wasBusy({ nodes }: ReportData, node: number, atMs: number): boolean {
-  const intervals = nodes.find(({ id }) => id === node)?.load?.intervals ?? [];
-  const at = intervals.findIndex(({ wall_ms }) => wall_ms >= atMs);
-  return [intervals[at - 1], intervals[at]].some(
-    (each) => each !== undefined && each.entries * BUSY_COMMIT_INTERVAL_MS >= each.interval_ms,
-  );
-}
+/** Whether any node has kept its load from that time. Nodes lose it when they stop. */
+export const hasLoadAt = ({ nodes }: ReportData, atMs: number): boolean =>
+  nodes.some(({ load }) => load?.intervals.some((each) => each.wall_ms - each.interval_ms <= atMs));
 
 /** Returns the slowest write of each interval, if it was in progress during a period. */
 const slowWritesIn = ({ nodes }: ReportData, period: Period): readonly SlowRequest[] =>
@@ -67,7 +59,11 @@ export function writesIn(data: ReportData, period: Period) {
 }
 
 /** Returns a sentence on the writes around a period, or none if the load is not recorded. */
-export function describeWrites(data: ReportData, period: Period): readonly string[] {
+export function describeWrites(
+  data: ReportData,
+  period: Period,
+  preposition = "around",
+): readonly string[] {
   const writes = writesIn(data, period);
   if (writes === null || writes.total === 0) return [];
   const { codes, failed, slowestMs, total } = writes;
@@ -75,7 +71,7 @@ export function describeWrites(data: ReportData, period: Period): readonly strin
   const slowest =
     slowestMs < SLOW_WRITE_MS_MIN ? "" : `, and the slowest took ${duration(slowestMs)}`;
   return [
-    `of the ${formatCount(total, "write", "writes")} that the nodes recorded around ` +
+    `of the ${formatCount(total, "write", "writes")} that the nodes recorded ${preposition} ` +
       `that time, ${failures}${slowest}`,
   ];
 }

@@ -16,6 +16,12 @@ export const around = (atMs: number, beforeMs = 0, afterMs = 0): Moment => ({
   latestMs: atMs + afterMs,
 });
 
+export const between = (earliestMs: number, latestMs: number): Moment => ({
+  atMs: (earliestMs + latestMs) / 2,
+  earliestMs,
+  latestMs,
+});
+
 export const NEVER: Moment = around(NEVER_MS);
 
 /** Returns the time at which `count` of the events had happened. */
@@ -38,6 +44,12 @@ export const overlaps = (a: Period, b: Period, slackMs = 0): boolean =>
   a.fromMs <= b.toMs + slackMs && b.fromMs <= a.toMs + slackMs;
 
 export const instant = (atMs: number): Period => ({ fromMs: atMs, toMs: atMs });
+
+/** The period in which a moment lies. */
+export const onsetOf = ({ earliestMs, latestMs }: Moment): Period => ({
+  fromMs: earliestMs,
+  toMs: latestMs,
+});
 
 export const cover = (periods: readonly Period[]): Period => ({
   fromMs: Math.min(...periods.map(({ fromMs }) => fromMs)),
@@ -64,13 +76,16 @@ export const formatTime = (atMs: number): string => new Date(atMs).toISOString()
 
 export const formatDate = (atMs: number): string => new Date(atMs).toISOString().slice(0, 10);
 
-/** Formats a time as "at 14:03:27", or as a range if it is very uncertain. */
-export function formatMoment({ atMs, earliestMs, latestMs }: Moment): string {
+/** Bounds that are further apart than this make an estimate misleading. */
+export const VAGUE_MS_MIN = 2_000;
+
+/** Formats a time as "at 14:03:27". An uncertain one is never given without saying so. */
+export function formatMoment({ atMs, earliestMs, latestMs }: Moment, preposition = "at"): string {
   const widthMs = latestMs - earliestMs;
-  if (widthMs <= 1_000) return `at ${formatTime(atMs)}`;
-  return widthMs <= 5_000
-    ? `at about ${formatTime(atMs)}`
-    : `between ${formatTime(earliestMs)} and ${formatTime(latestMs)}`;
+  if (widthMs <= VAGUE_MS_MIN)
+    return `${preposition} ${widthMs > 1_000 ? "about " : ""}${formatTime(atMs)}`;
+  const range = earliestMs > 0 ? `between ${formatTime(earliestMs)} and` : "before";
+  return `${preposition === "at" ? "" : "starting "}${range} ${formatTime(latestMs)}`;
 }
 
 /** Formats a length as "for 5 s", or says that the period has not ended. */

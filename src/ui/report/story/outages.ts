@@ -1,12 +1,13 @@
 /** Finds the periods in which the cluster could not commit writes, and bounds their length. */
-import { duration, formatNodes } from "../../../base/wording";
-import { commitGapMs, isQuotaRejecting, REJECTION_HOLD_MS } from "../../../model/conditions";
-import { type Absence, SAMPLE_MS } from "./absences";
+import { duration } from "../../../base/wording";
+import { REJECTION_HOLD_MS, STALL_SAMPLE_MS } from "../../../model/conditions";
+import { causeOf } from "../causes";
+import type { Absence } from "./absences";
 import { quorumOf, type Tenure } from "./leaders";
-import { wasBusy } from "./load";
 import {
   around,
-  formatTime,
+  between,
+  formatMoment,
   groupOverlapping,
   instant,
   type Moment,
@@ -15,8 +16,9 @@ import {
   nth,
   overlaps,
   type Period,
+  VAGUE_MS_MIN,
 } from "./moments";
-import { durationIn, type Records, type Span } from "./records";
+import type { Records, Span } from "./records";
 
 export interface Interruption extends Period {
   readonly start: Moment;
@@ -35,10 +37,15 @@ export interface Interruption extends Period {
   readonly missing: readonly number[];
 }
 
+/** The earliest and the latest time that the records allow. */
+export type Bounds = readonly [earliest_ms: number, latest_ms: number];
+
 export interface Outage {
   readonly from_ms: number;
+  readonly from_bounds: Bounds;
   /** Null if it had not ended by the end of the records. */
   readonly to_ms: number | null;
+  readonly to_bounds: Bounds | null;
   readonly estimate_ms: number;
   readonly min_ms: number;
   readonly max_ms: number;
@@ -47,10 +54,10 @@ export interface Outage {
 
 /** The states of `writes` in which a leader rejects writes, and those in which they wait. */
 const REJECTING: readonly string[] = ["quota_full", "disk_full", "alarm"];
-const STALLED: readonly string[] = ["not_durable", "not_committed", "apply_stalled"];
-/** A node reports a stall once it has lasted this long. */
-const STALL_MS_MIN = 1_000;
-const UNNOTICED_MS_MAX = 1_000;
+const STALLED: readonly string[] = ["no_quorum", "not_durable", "not_committed", "apply_stalled"];
+
+/** A node that has started again is connected to its leader within this time. */
+const REJOIN_MS_MAX = 2_000;
 
 export function findInterruptions(
   records: Records,
@@ -58,24 +65,29 @@ export function findInterruptions(
   absences: readonly Absence[],
 ): readonly Interruption[] {
   const found = tenures.flatMap((before, at): readonly Interruption[] => {
-    const between = (start: Moment, end: Moment): Interruption => ({
+    const during = (start: Moment, end: Moment): Interruption => ({
       ...{ start, end, fromMs: start.atMs, toMs: Math.max(start.atMs, end.atMs), before },
       ...{ scope: "all", elected: [], blocked: null, unseen: [], missing: [] },
     });
-    const pauses = absences
-      .filter((each) => each.kind === "frozen" && each.node === before.leader)
-      .filter(({ fromMs, toMs }) => fromMs > before.fromMs && toMs < before.toMs)
-      .map(({ start, toMs }) => between(start, around(toMs, SAMPLE_MS, SAMPLE_MS)));
+    const pauses = findBlockingAbsences(records, before, absences).map(({ kind, start, toMs }) => {
+      const end = around(
+        toMs,
+        STALL_SAMPLE_MS,
+        kind === "frozen" ? STALL_SAMPLE_MS : REJOIN_MS_MAX,
+      );
+      return during(nth([start, before.start], 2), nth([end, before.stop], 1));
+    });
     const blocks = [...REJECTING, ...STALLED].flatMap((code) =>
       blockedSpans(records, before, code).map((blocked): Interruption => {
-        const isPartial = REJECTING.includes(code) && !blocked.first.reason.includes("CORRUPT");
+        const isPartial =
+          REJECTING.includes(code) && causeOf(blocked.first, "alarm")?.code !== "corrupt";
         const { start, end } = boundBlock(records, blocked, before);
-        return { ...between(start, end), scope: isPartial ? "additions" : "all", blocked };
+        return { ...during(start, end), scope: isPartial ? "additions" : "all", blocked };
       }),
     );
     if (before.stop.atMs === NEVER_MS) return [...pauses, ...blocks];
     const next = tenures[at + 1];
-    const gap = between(withLastCommit(records, before.stop, next), next?.start ?? NEVER);
+    const gap = during(before.stop, next?.start ?? NEVER);
     const voters = findQuorums(records, gap, absences);
     return [...pauses, ...blocks, { ...gap, elected: next ? [next] : [], ...voters }];
   });
@@ -89,20 +101,30 @@ export function findInterruptions(
 }
 
 /**
- * A leader can stop working well before its peers notice, for example while the system frees its
- * memory. The last commit that its successor saw shows this, unless the cluster was just idle.
+ * Returns the pauses of the leader. If its journal is missing, and with it the stalls, returns the
+ * absences that left too few voters instead, each until the first of those nodes had returned.
  */
-function withLastCommit(records: Records, stop: Moment, next: Tenure | undefined): Moment {
-  if (next === undefined || next.campaign?.event === "TimeoutNow") return stop;
-  const resumed = records
-    .of(next.leader, "commits")
-    .find(({ wall_ms }) => wall_ms === next.start.atMs);
-  if (resumed === undefined) return stop;
-  const lastMs = resumed.wall_ms - (commitGapMs(resumed) ?? 0);
-  if (lastMs > stop.atMs || lastMs < stop.atMs - UNNOTICED_MS_MAX) return stop;
-  const atMs = wasBusy(records.data, next.leader, lastMs) ? lastMs : stop.atMs;
-  return { ...stop, atMs, earliestMs: Math.min(stop.earliestMs, lastMs) };
+function findBlockingAbsences(
+  records: Records,
+  tenure: Tenure,
+  all: readonly Absence[],
+): readonly Absence[] {
+  const absences = all.filter((each) => each.kind !== "silent" && overlaps(each, tenure));
+  if (tenure.won !== null)
+    return absences.filter(({ kind, node }) => kind === "frozen" && node === tenure.leader);
+  return absences.flatMap((absence) => {
+    const voters = records.votersAt(absence.fromMs);
+    const absent = absences.filter(
+      (each) => voters.includes(each.node) && overlaps(each, instant(absence.fromMs)),
+    );
+    const toMs = Math.min(...absent.map((each) => each.toMs));
+    const isBlocking = voters.length - absent.length < quorumOf(voters) && toMs < tenure.toMs;
+    return isBlocking ? [{ ...absence, toMs }] : [];
+  });
 }
+
+const isRejectingLarge = ({ first }: Span): boolean =>
+  causeOf(first, "quota")?.code === "rejecting";
 
 /**
  * A follower's view can be stale, so it counts only if the leader's is not available, or if the
@@ -112,9 +134,8 @@ function blockedSpans(records: Records, tenure: Tenure, code: string): readonly 
   const spans = records.ids
     .flatMap((id) => records.spans(id, "writes", (state) => state === code))
     .filter((span) => overlaps(span, tenure))
-    .filter(
-      ({ first, node }) => tenure.won === null || node === tenure.leader || isQuotaRejecting(first),
-    );
+    .filter(({ first }) => REJECTING.includes(code) || causeOf(first, "stalled"))
+    .filter((span) => tenure.won === null || span.node === tenure.leader || isRejectingLarge(span));
   return groupOverlapping(spans).map((group) => {
     const { left, toMs } = group.reduce((a, b) => (b.toMs > a.toMs ? b : a));
     return { ...group[0], left, toMs };
@@ -122,23 +143,25 @@ function blockedSpans(records: Records, tenure: Tenure, code: string): readonly 
 }
 
 /** Conditions are sampled, so each record is late by up to one interval. */
-function boundBlock(records: Records, { first, left, node }: Span, tenure: Tenure) {
-  const isStall = STALLED.includes(first.to ?? "");
-  const waitedMs = isStall ? Math.max(STALL_MS_MIN, durationIn(first)) : 0;
-  const sampled = (atMs: number): Moment =>
-    around(atMs - SAMPLE_MS / 2, SAMPLE_MS * 0.6, SAMPLE_MS * 0.6);
+function boundBlock(records: Records, span: Span, tenure: Tenure) {
+  const { first, left, node } = span;
+  const stall = causeOf(first, "stalled");
+  const sampled = (atMs: number): Moment => between(atMs - STALL_SAMPLE_MS * 1.1, atMs);
   const resumed = records
     .of(node, "commits")
-    .find(({ seq }) => isStall && seq > first.seq && seq < (left?.seq ?? NEVER_MS));
+    .find(({ seq }) => stall && seq > first.seq && seq < (left?.seq ?? NEVER_MS));
   const recorded = resumed ? around(resumed.wall_ms) : left ? sampled(left.wall_ms) : NEVER;
   const heldMs = first.to === "quota_full" ? REJECTION_HOLD_MS : 0;
   const end = {
-    atMs: recorded.atMs - (isQuotaRejecting(first) ? heldMs / 2 : 0),
+    atMs: recorded.atMs - (isRejectingLarge(span) ? heldMs / 2 : 0),
     earliestMs: recorded.earliestMs - heldMs,
     latestMs: recorded.latestMs,
   };
+  // A silent follower may have worked until its next heartbeat.
+  const lateMs = first.to === "no_quorum" ? (stall?.age ?? 0) : 0;
+  const began = sampled(first.wall_ms - (stall?.age ?? 0));
   return {
-    start: nth([sampled(first.wall_ms - waitedMs), tenure.start], 2),
+    start: nth([{ ...began, latestMs: began.latestMs + lateMs }, tenure.start], 2),
     end: nth([end, tenure.stop], 1),
   };
 }
@@ -175,9 +198,15 @@ function merge(group: readonly [Interruption, ...Interruption[]]): Interruption 
   return {
     ...{ ...group[0], start, end, toMs: Math.max(start.atMs, end.atMs) },
     elected: group.flatMap(({ elected }) => elected),
+    missing: group.flatMap(({ missing }) => missing),
     unseen: [...new Set(group.flatMap(({ unseen }) => unseen))],
   };
 }
+
+export const toBounds = ({ earliestMs, latestMs }: Moment, { clockErrorMs }: Records): Bounds => [
+  Math.max(0, Math.floor(earliestMs - clockErrorMs / 2)),
+  Math.ceil(latestMs + clockErrorMs / 2),
+];
 
 /** Measures an interruption. One that has not ended counts until the end of the records. */
 export function measure({ end, scope, start, unseen }: Interruption, records: Records): Outage {
@@ -187,6 +216,11 @@ export function measure({ end, scope, start, unseen }: Interruption, records: Re
   const clamp = (ms: number): number => Math.max(0, Math.round(ms));
   return {
     from_ms: Math.round(start.atMs),
+    from_bounds: toBounds(start, records),
+    to_bounds:
+      end.atMs === NEVER_MS
+        ? null
+        : toBounds({ ...end, latestMs: Math.min(end.latestMs, endMs) }, records),
     to_ms: end.atMs === NEVER_MS ? null : Math.round(Math.max(start.atMs, end.atMs)),
     estimate_ms: clamp(last.atMs - start.atMs),
     min_ms: clamp(minMs),
@@ -195,19 +229,17 @@ export function measure({ end, scope, start, unseen }: Interruption, records: Re
   };
 }
 
-/** Bounds that are further apart than this make an estimate misleading. */
-const VAGUE_MS_MIN = 3_000;
+type Length = Pick<Outage, "estimate_ms" | "max_ms" | "min_ms">;
 
-/** Formats a length, such as "about 1.2 s (between 900 ms and 1.5 s)". */
-export function formatOutageLength({
-  estimate_ms,
-  max_ms,
-  min_ms,
-}: Pick<Outage, "estimate_ms" | "max_ms" | "min_ms">): string {
-  const [min, max] = [duration(min_ms), duration(max_ms)];
-  if (max_ms - min_ms > Math.max(VAGUE_MS_MIN, estimate_ms)) return `between ${min} and ${max}`;
-  const bounds = min_ms === 0 ? `at most ${max}` : `between ${min} and ${max}`;
-  return `about ${duration(estimate_ms)}${min === max ? "" : ` (${bounds})`}`;
+/** Formats the total length of outages, such as "about 1.2 s (between 900 ms and 1.5 s)". */
+export function formatOutageLength(outages: readonly Length[], hasBounds = true): string {
+  const [estimateMs, minMs, maxMs] = (["estimate_ms", "min_ms", "max_ms"] as const).map((field) =>
+    outages.reduce((total, outage) => total + outage[field], 0),
+  ) as [number, number, number];
+  const [min, max] = [duration(minMs), duration(maxMs)];
+  const bounds = minMs === 0 ? `at most ${max}` : `between ${min} and ${max}`;
+  if (maxMs - minMs > Math.max(VAGUE_MS_MIN, estimateMs / 4)) return bounds;
+  return `about ${duration(estimateMs)}${min === max || !hasBounds ? "" : ` (${bounds})`}`;
 }
 
 export const EFFECTS: Readonly<Record<Outage["scope"], string>> = {
@@ -215,14 +247,11 @@ export const EFFECTS: Readonly<Record<Outage["scope"], string>> = {
   additions: "writes that add data were rejected",
 };
 
-export function describeOutage(outage: Outage, { unseen }: Interruption): string {
-  const since = `from ${formatTime(outage.from_ms)}`;
-  const ongoing = outage.to_ms === null ? ", and still were at the end of the records" : "";
-  if (unseen.length === 0)
-    return `${EFFECTS[outage.scope]} for ${formatOutageLength(outage)} ${since}${ongoing}`;
-  return (
-    "writes through the nodes with records were unavailable for about " +
-    `${duration(outage.estimate_ms)} ` +
-    `${since}${ongoing}, but ${formatNodes(unseen)} may have kept a quorum`
-  );
+export function describeOutage(interruption: Interruption, records: Records): string {
+  const { scope, start, toMs, unseen } = interruption;
+  const length = `for ${formatOutageLength([measure(interruption, records)])}`;
+  const since = formatMoment(start, "from");
+  const time = toMs === NEVER_MS ? `${since} until the end of the records` : `${length}, ${since}`;
+  const doubt = unseen.length > 0 ? `, unless ${records.nodes(unseen)} kept a quorum` : "";
+  return `${EFFECTS[scope]} ${time}${doubt}`;
 }

@@ -1,10 +1,8 @@
 /** Finds nodes that were running but could not reach each other. */
-import { formatNodes } from "../../../base/wording";
-import { type Absence, CLOSE_MS_MAX, type LostLink, lastContact } from "./absences";
+import { type Absence, CLOSE_MS_MAX, type LostLink } from "./absences";
 import type { Fault } from "./faults";
-import type { Tenure } from "./leaders";
+import { lastContact, subjectOf, type Tenure } from "./leaders";
 import {
-  around,
   ascending,
   cover,
   formatLength,
@@ -12,12 +10,14 @@ import {
   formatTime,
   groupOverlapping,
   type Moment,
+  NEVER,
   NEVER_MS,
   nth,
+  onsetOf,
   overlaps,
   type Period,
 } from "./moments";
-import { durationIn, type Records } from "./records";
+import type { Records } from "./records";
 
 /** A period in which two running nodes had no contact. */
 interface Break extends Period {
@@ -47,7 +47,7 @@ export function findPartitions(contacts: Contacts): readonly Fault[] {
   const breaks = [...brokenLinks(contacts), ...unheardLeaders(contacts)].filter(
     (each) => !isExplained(each, contacts.absences),
   );
-  return groupOverlapping(breaks).flatMap((group) => describeBreaks(group, contacts.tenures));
+  return groupOverlapping(breaks).flatMap((group) => describeBreaks(group, contacts));
 }
 
 /** A lost contact that begins while one of the nodes is absent says nothing about the network. */
@@ -57,7 +57,7 @@ const isExplained = ({ node, peer, start }: Break, absences: readonly Absence[])
       (absence.node === node || absence.node === peer) &&
       overlaps(
         { fromMs: absence.start.earliestMs, toMs: absence.toMs },
-        { fromMs: start.earliestMs, toMs: start.latestMs },
+        onsetOf(start),
         CLOSE_MS_MAX,
       ),
   );
@@ -75,7 +75,7 @@ function brokenLinks({ links, records }: Contacts): readonly Break[] {
       );
   return links
     .filter(
-      (link) => link.wasOpen && link.refusal === null && link.toMs - link.fromMs > RECONNECT_MS_MAX,
+      (link) => link.isDated && link.refusal === null && link.toMs - link.fromMs > RECONNECT_MS_MAX,
     )
     .filter((link) => wasActive(link.peer, link) && wasActive(link.node, link))
     .map((link) => ({ ...link, isFromLeader: false }));
@@ -96,11 +96,9 @@ function unheardLeaders({ records, tenures }: Contacts): readonly Break[] {
             CAMPAIGN_MS_MIN + records.clockErrorMs,
       );
       if (tenure === undefined || !records.votersAt(endMs).includes(node)) return [];
-      const timeoutMs = durationIn(first);
-      const start =
-        first.event === "quorumCheck.due"
-          ? around(first.wall_ms - 1.5 * timeoutMs, timeoutMs, timeoutMs)
-          : lastContact({ left: first });
+      // A node that is cut off together with its leader hears it until that one steps down.
+      const followed = tenures.find(({ term }) => term === first.term);
+      const start = nth([lastContact(first), followed?.stop ?? NEVER], 1);
       return [{ node, peer: tenure.leader, start, fromMs: start.atMs, toMs, isFromLeader: true }];
     }),
   );
@@ -109,7 +107,8 @@ function unheardLeaders({ records, tenures }: Contacts): readonly Break[] {
 /**
  * Attributes the breaks to as few nodes as possible, beginning with the one that lost most peers.
  */
-function describeBreaks(breaks: readonly Break[], tenures: readonly Tenure[]): readonly Fault[] {
+function describeBreaks(breaks: readonly Break[], contacts: Contacts): readonly Fault[] {
+  const { records, tenures } = contacts;
   const candidates = [...new Set(breaks.flatMap(({ node, peer }) => [node, peer]))].map((id) => {
     const own = breaks.filter(({ node, peer }) => node === id || peer === id);
     const peers = new Set(own.map(({ node, peer }) => (node === id ? peer : node)));
@@ -128,19 +127,13 @@ function describeBreaks(breaks: readonly Break[], tenures: readonly Tenure[]): r
     1,
   );
   const period = { fromMs: start.atMs, toMs: cover(own).toMs };
-  const wasLeader = tenures.some(
-    (each) =>
-      each.leader === id &&
-      each.fromMs < start.earliestMs &&
-      each.stop.latestMs >= start.earliestMs,
-  );
-  const subject = wasLeader ? `the leader, node ${id},` : `node ${id}`;
-  const others =
-    wasLeader && own.every(({ isFromLeader }) => isFromLeader)
-      ? "the majority"
-      : formatNodes(peers);
+  const { subject } = subjectOf(records, tenures, [{ node: id, start }]);
+  const others = own.every(({ isFromLeader }) => isFromLeader)
+    ? "the majority"
+    : records.nodes(peers);
   // A node that has lost only some of its links can still forward writes.
   const [longest] = isolations.toSorted((a, b) => ascending(b.toMs - b.fromMs, a.toMs - a.fromMs));
+  const name = records.nodes([id]);
   const fault: Fault = {
     ...{ kind: "cut_off", nodes: [id, ...peers], start, ...period },
     title: `${subject} was cut off from ${others}`,
@@ -149,20 +142,15 @@ function describeBreaks(breaks: readonly Break[], tenures: readonly Tenure[]): r
         `running, but had no contact ${formatLength(period)}`,
     ],
     ...(longest && {
-      localEffect: `writes through node ${id} waited or failed ${formatLength(longest)}`,
+      localEffect: `writes through ${name} waited or failed ${formatLength(longest)}`,
     }),
     ...(period.toMs !== NEVER_MS && {
-      ending: `node ${id} had reconnected by ${formatTime(period.toMs)}`,
+      endings: [`${name} had reconnected by ${formatTime(period.toMs)}`],
     }),
     caveat:
       "the records do not show where the network failed, and nodes reconnect up to 3 s " +
       "after it has recovered",
   };
-  return [
-    fault,
-    ...describeBreaks(
-      breaks.filter((each) => !own.includes(each)),
-      tenures,
-    ),
-  ];
+  const rest = breaks.filter((each) => !own.includes(each));
+  return [fault, ...describeBreaks(rest, contacts)];
 }

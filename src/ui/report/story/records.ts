@@ -1,7 +1,10 @@
 /** Queries on the recorded transitions of all nodes. */
-import { parseDurationMs } from "../../../base/durations";
+import { formatList } from "../../../base/wording";
 import type { Transition } from "../../../client/index";
+import type { Voice } from "../../../model/causes";
+import { causeOf } from "../causes";
 import type { NodeRecords, ReportData } from "../data";
+import { findNames } from "../names";
 import { isExit, isStart, splitRuns } from "../runs";
 import { NEVER_MS, type Period } from "./moments";
 
@@ -25,6 +28,14 @@ export interface Span extends Period {
   readonly run: Run;
 }
 
+/** One node's record of a configuration entry. */
+export interface Membership {
+  readonly record: Transition;
+  readonly index: number;
+  readonly voters: readonly number[];
+  readonly learners: readonly number[];
+}
+
 export class Records {
   /** The last time that the records cover. */
   readonly endMs: number;
@@ -32,8 +43,10 @@ export class Records {
   readonly clockErrorMs: number;
   /** The nodes without a measured clock offset whose times were aligned with their peers'. */
   readonly alignedMs = new Map<number, number>();
+  /** Oldest first. */
+  readonly memberships: readonly Membership[];
   readonly #runs = new Map<number, readonly Run[]>();
-  readonly #memberships: readonly Transition[];
+  readonly #names: ReadonlyMap<number, string>;
 
   constructor(readonly data: ReportData) {
     const { created_ms, nodes } = data;
@@ -54,7 +67,23 @@ export class Records {
     const lastMs = this.ids.map((id) => this.runs(id).at(-1)?.transitions.at(-1)?.wall_ms ?? 0);
     this.endMs = Math.max(...lastMs, nodes.some((node) => node.responded) ? created_ms : 0);
     this.clockErrorMs = 2 * Math.max(0, ...nodes.map(({ clock }) => clock?.uncertainty_ms ?? 0));
-    this.#memberships = this.all("membership");
+    this.#names = findNames(nodes);
+    this.memberships = this.all("membership").flatMap((record) => {
+      const { learners = [], nodes: voters = [] } = causeOf(record, "members") ?? {};
+      return voters.length > 0 ? [{ record, index: record.index ?? 0, voters, learners }] : [];
+    });
+  }
+
+  /** Formats nodes by their names, such as "nodes a and b". A node without one has its ID. */
+  readonly nodes = (ids: Iterable<number>): string => {
+    const names = [...new Set([...ids].map((id) => this.#names.get(id) ?? `${id}`))];
+    const sorted = names.sort((a, b) => a.localeCompare(b, "en", { numeric: true }));
+    return `${names.length === 1 ? "node" : "nodes"} ${formatList(sorted)}`;
+  };
+
+  /** For telling a node's causes in the third person. */
+  voiceOf(id: number): Voice {
+    return { self: this.nodes([id]), subject: "it ", nodes: this.nodes };
   }
 
   get ids(): readonly number[] {
@@ -84,8 +113,16 @@ export class Records {
     return this.ids.flatMap((id) => this.of(id, machine)).sort((a, b) => a.wall_ms - b.wall_ms);
   }
 
-  /** Returns the periods in which a node's machine was in the states that `matches` accepts. */
-  spans(node: number, machine: string, matches: (state: string) => boolean): readonly Span[] {
+  /**
+   * Returns the periods in which a node's machine was in the states that `matches` accepts. With
+   * `isPerTerm`, a new term begins a new one.
+   */
+  spans(
+    node: number,
+    machine: string,
+    matches: (state: string) => boolean,
+    isPerTerm = false,
+  ): readonly Span[] {
     return this.runs(node).flatMap((run) => {
       const spans: Span[] = [];
       let inside: Transition[] = [];
@@ -98,6 +135,7 @@ export class Records {
       };
       for (const transition of run.transitions) {
         if (transition.machine !== machine) continue;
+        if (isPerTerm && transition.term !== inside[0]?.term) close(transition);
         if (transition.to !== null && matches(transition.to)) inside.push(transition);
         else close(transition);
       }
@@ -108,13 +146,12 @@ export class Records {
 
   /** Returns the voters of the newest membership that any node had at a time. */
   votersAt(atMs: number): readonly number[] {
-    let newest: Transition | undefined;
-    for (const each of this.#memberships) {
-      if (each.wall_ms > atMs && newest !== undefined) break;
-      if ((each.index ?? 0) >= (newest?.index ?? 0) && membersIn(each).voters.length > 0)
-        newest = each;
+    let newest: Membership | undefined;
+    for (const each of this.memberships) {
+      if (each.record.wall_ms > atMs && newest !== undefined) break;
+      if (each.index >= (newest?.index ?? 0)) newest = each;
     }
-    if (newest !== undefined) return membersIn(newest).voters;
+    if (newest !== undefined) return newest.voters;
     const voters = this.data.members?.members.filter(({ state }) => state === "voter");
     return voters?.map(({ id }) => id) ?? this.ids;
   }
@@ -147,26 +184,4 @@ function estimateOffset(node: NodeRecords, references: readonly NodeRecords[]): 
     return own && theirs ? [own.wall_ms - theirs.wall_ms] : [];
   });
   return offsets.sort((a, b) => Math.abs(a) - Math.abs(b))[0] ?? null;
-}
-
-const numbersIn = (text: string | undefined): readonly number[] =>
-  (text?.match(/\d+/g) ?? []).map(Number);
-
-/** Reads the members from the reason of a `membership` transition. */
-export const membersIn = ({ reason }: Transition) => ({
-  voters: numbersIn(/voters: ([^;(]*)/.exec(reason)?.[1]),
-  learners: numbersIn(/learners: ([^;(]*)/.exec(reason)?.[1]),
-});
-
-/** Reads the first node that a reason mentions. */
-export const nodeIn = ({ reason }: Transition): number | null =>
-  numbersIn(/\bnode (\d+)/.exec(reason)?.[1])[0] ?? null;
-
-/** Returns the peer of a machine such as `link/2`. */
-export const peerOf = ({ machine }: Transition): number => Number(machine.split("/")[1]);
-
-/** Reads the first duration that a reason mentions. Returns 0 if there is none. */
-export function durationIn({ reason }: Transition): number {
-  const [, count = "0", unit = "s"] = /([\d.]+) (ms|s|min|h)\b/.exec(reason) ?? [];
-  return Number(count) * (parseDurationMs(`1${unit === "min" ? "m" : unit}`) ?? 0);
 }

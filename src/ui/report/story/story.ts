@@ -1,5 +1,6 @@
 /**
- * Derives the story of an incident report from its records. It is a pure function of the data.
+ * Derives the story of an incident report from its records. It is a pure function of the data,
+ * and reads the causes of transitions, never their sentences.
  *
  * The journals show when processes were absent (`absences.ts`), and when each leader could commit
  * (`leaders.ts`). The gaps between leaders and the recorded blocks are the outages (`outages.ts`),
@@ -7,17 +8,25 @@
  * it. Otherwise the story describes the symptom, and a caveat says what is missing.
  */
 
-import { duration, formatCount, formatNodes } from "../../../base/wording";
-import { replaceNodeIds } from "../../../model/node-mentions";
+import { duration, formatCount } from "../../../base/wording";
+import { describeCause } from "../../../model/causes";
+import { causeOf } from "../causes";
 import type { ReportData } from "../data";
 import { findCaveats } from "./caveats";
-import { findReplacements } from "./conditions";
 import type { FaultKind } from "./faults";
-import { asSeenBy, type FaultWithEffects, findIncidents } from "./incidents";
+import { type FaultWithEffects, findIncidents } from "./incidents";
 import type { Tenure } from "./leaders";
-import { describeWrites, findSlowWriteCaveats, writesIn } from "./load";
+import { describeWrites, findSlowWriteCaveats, hasLoadAt, writesIn } from "./load";
 import { cover, formatDate, formatTime, NEVER_MS, overlaps, type Period } from "./moments";
-import { describeOutage, EFFECTS, formatOutageLength, measure, type Outage } from "./outages";
+import {
+  type Bounds,
+  describeOutage,
+  EFFECTS,
+  formatOutageLength,
+  measure,
+  type Outage,
+  toBounds,
+} from "./outages";
 import { Records } from "./records";
 
 export interface Story {
@@ -34,6 +43,7 @@ export interface Incident {
   /** The nodes concerned. The first is the one that failed. */
   readonly nodes: readonly number[];
   readonly from_ms: number;
+  readonly from_bounds: Bounds;
   /** Null if it had not ended by the end of the records. */
   readonly to_ms: number | null;
   readonly title: string;
@@ -45,6 +55,10 @@ const INCIDENTS_SHOWN_MAX = 6;
 const TITLES_IN_SUMMARY_MAX = 3;
 const ELECTIONS_SHOWN_MAX = 2;
 
+const capitalize = (text: string): string => text.charAt(0).toUpperCase() + text.slice(1);
+const write = (clauses: readonly string[]): string =>
+  clauses.map((clause) => `${capitalize(clause)}.`).join(" ");
+
 export function writeStory(data: ReportData): Story {
   const records = new Records(data);
   const window = { fromMs: data.from_ms, toMs: data.to_ms };
@@ -52,23 +66,12 @@ export function writeStory(data: ReportData): Story {
   const found = all
     .filter((each) => overlaps(periodOf(each), window))
     .sort((a, b) => a.fault.fromMs - b.fault.fromMs);
-  const nameOf = namesOf(records);
-  const capitalize = (text: string): string => {
-    const named = replaceNodeIds(text, nameOf);
-    return named.charAt(0).toUpperCase() + named.slice(1);
-  };
-  const write = (clauses: readonly string[]): string =>
-    clauses.map((clause) => `${capitalize(clause)}.`).join(" ");
   const incidents = found.map((each): Incident => {
-    const { kind, nodes, title } = each.fault;
-    const { fromMs, toMs } = periodOf(each);
+    const { fromMs, kind, nodes, start, title } = each.fault;
+    const { toMs } = periodOf(each);
     return {
-      ...{
-        kind,
-        nodes,
-        from_ms: Math.round(fromMs),
-        to_ms: toMs === NEVER_MS ? null : Math.round(toMs),
-      },
+      ...{ kind, nodes, from_ms: Math.round(fromMs), from_bounds: toBounds(start, records) },
+      to_ms: toMs === NEVER_MS ? null : Math.round(toMs),
       title: capitalize(title),
       text: write(describeIncident(each, records)),
       outages: each.interruptions.map((interruption) => measure(interruption, records)),
@@ -76,14 +79,9 @@ export function writeStory(data: ReportData): Story {
   });
   const shown = mostSerious(incidents);
   const omitted = incidents.length - shown.length;
+  const lesser = formatCount(omitted, "lesser incident", "lesser incidents");
   const summary =
-    found.length === 0
-      ? describeQuiet(records, tenures, window)
-      : summarize(
-          data,
-          found,
-          incidents.flatMap(({ outages }) => outages),
-        );
+    found.length === 0 ? describeQuiet(records, tenures, window) : summarize(records, found);
   const caveats = [
     ...found
       .filter((_, at) => shown.some((each) => each === incidents[at]))
@@ -94,14 +92,7 @@ export function writeStory(data: ReportData): Story {
     sentences: [
       write([...summary, ...describeSilence(records)]),
       ...shown.map(({ text }) => text),
-      ...(omitted > 0
-        ? [
-            write([
-              `the records show ${formatCount(omitted, "lesser incident", "lesser incidents")} ` +
-                "besides",
-            ]),
-          ]
-        : []),
+      ...(omitted > 0 ? [`The records show ${lesser} besides.`] : []),
     ],
     incidents,
     caveats: [...new Set(caveats)].map((caveat) => write([caveat])),
@@ -111,24 +102,12 @@ export function writeStory(data: ReportData): Story {
 const periodOf = ({ fault, interruptions }: FaultWithEffects): Period =>
   cover([fault, ...interruptions]);
 
-/** A replaced member has the name of its successor. */
-function namesOf(records: Records): (id: number) => string | null | undefined {
-  const names = new Map(records.data.nodes.map(({ id, name }) => [id, name]));
-  for (const { newId, oldId } of [...findReplacements(records)].reverse()) {
-    names.set(oldId, names.get(oldId) ?? names.get(newId) ?? null);
-  }
-  return (id) => names.get(id);
-}
-
-const sum = (outages: readonly Outage[], field: "estimate_ms" | "min_ms" | "max_ms"): number =>
-  outages.reduce((total, outage) => total + outage[field], 0);
+const outageMs = ({ outages }: Incident): number =>
+  outages.reduce((total, { estimate_ms }) => total + estimate_ms, 0);
 
 /** Keeps the incidents with the longest outages, and otherwise the latest, in their order. */
 function mostSerious(incidents: readonly Incident[]): readonly Incident[] {
-  const ranked = [...incidents].sort(
-    (a, b) =>
-      sum(b.outages, "estimate_ms") - sum(a.outages, "estimate_ms") || b.from_ms - a.from_ms,
-  );
+  const ranked = [...incidents].sort((a, b) => outageMs(b) - outageMs(a) || b.from_ms - a.from_ms);
   return incidents.filter((incident) => ranked.indexOf(incident) < INCIDENTS_SHOWN_MAX);
 }
 
@@ -142,27 +121,20 @@ function affectedPeriod(incident: FaultWithEffects): Period | null {
   return interruptions.length > 0 ? cover(interruptions) : null;
 }
 
-function summarize(
-  data: ReportData,
-  found: readonly FaultWithEffects[],
-  outages: readonly Outage[],
-): readonly string[] {
+function summarize(records: Records, found: readonly FaultWithEffects[]): readonly string[] {
+  const interruptions = found.flatMap((each) => each.interruptions);
+  const outages = interruptions.map((each) => measure(each, records));
   const titles = found.map(({ fault }) => fault.title);
   const isBrief = titles.length <= TITLES_IN_SUMMARY_MAX;
   const causes = isBrief ? titles.join("; ") : `the records show ${titles.length} incidents`;
   const effects = (["all", "additions"] as const).flatMap((scope) => {
     const own = outages.filter((outage) => outage.scope === scope);
     if (own.length === 0) return [];
-    const length = formatOutageLength({
-      estimate_ms: sum(own, "estimate_ms"),
-      min_ms: sum(own, "min_ms"),
-      max_ms: sum(own, "max_ms"),
-    });
     const times = own.length === 1 ? "for" : `${own.length} times, for a total of`;
     const ongoing = own.some(({ to_ms }) => to_ms === null)
       ? ", and had not recovered by the end of the records"
       : "";
-    return [`${EFFECTS[scope]} ${times} ${length}${ongoing}`];
+    return [`${EFFECTS[scope]} ${times} ${formatOutageLength(own)}${ongoing}`];
   });
   const isUnstable = found.some(({ fault }) => fault.kind === "unstable");
   const none = isUnstable
@@ -171,15 +143,13 @@ function summarize(
   const strained = found.filter(({ fault }) => affectsLatency(fault.kind));
   const slowestMs = Math.max(
     0,
-    ...strained.map(({ fault }) => writesIn(data, fault)?.slowestMs ?? 0),
+    ...strained.map(({ fault }) => writesIn(records.data, fault)?.slowestMs ?? 0),
   );
   const delays = slowestMs > 0 ? [`writes were delayed by up to ${duration(slowestMs)}`] : [];
-  const unseen = new Set(
-    found.flatMap(({ interruptions }) => interruptions.flatMap((each) => each.unseen)),
-  );
+  const unseen = new Set(interruptions.flatMap((each) => each.unseen));
   const doubt =
-    `this holds only for the nodes with records: ${formatNodes(unseen)} may have kept ` +
-    "a quorum";
+    "this holds only for the nodes with records: " +
+    `${records.nodes(unseen)} may have kept a quorum`;
   return [
     causes,
     ...(effects.length > 0 ? effects : [none]),
@@ -210,10 +180,8 @@ function describeQuiet(
   const tenure = tenures.findLast((each) => overlaps(each, window));
   if (tenure === undefined) return [...quiet, "the records show no leader in that time"];
   const since = tenure.fromMs < window.fromMs ? "throughout" : `from ${format(tenure.fromMs)}`;
-  const writes = describeWrites(records.data, window).map((clause) =>
-    clause.replace("around", "in"),
-  );
-  return [...quiet, `node ${tenure.leader} was the leader ${since}`, ...writes];
+  const writes = describeWrites(records.data, window, "in");
+  return [...quiet, `${records.nodes([tenure.leader])} was the leader ${since}`, ...writes];
 }
 
 function describeSilence({ data, endMs }: Records): readonly string[] {
@@ -232,18 +200,19 @@ function describeIncident(incident: FaultWithEffects, records: Records): readonl
   const { fault, interruptions } = incident;
   const effects = interruptions.flatMap((interruption) => {
     const { blocked, elected, missing, toMs } = interruption;
-    const absent = `${formatNodes(missing)} ${missing.length === 1 ? "was" : "were"} not running`;
+    const absent = `${records.nodes(missing)} ${missing.length === 1 ? "was" : "were"} not running`;
     const unelected =
       blocked === null && toMs === NEVER_MS ? ["the records show no later leader"] : [];
     return [
       ...(missing.length > 0 ? [`${absent}, so there was no quorum`] : []),
-      ...describeElections(elected),
+      describeOutage(interruption, records),
+      ...describeElections(elected, records),
       ...unelected,
-      describeOutage(measure(interruption, records), interruption),
     ];
   });
   const affected = affectedPeriod(incident);
-  const writes = affected ? describeWrites(records.data, affected) : [];
+  const isCounted = affected && hasLoadAt(records.data, affected.fromMs);
+  const writes = isCounted ? describeWrites(records.data, affected) : [];
   const date = formatDate(fault.fromMs);
   const began = date === formatDate(records.data.to_ms) ? [] : [`this began on ${date}`];
   return [
@@ -252,48 +221,37 @@ function describeIncident(incident: FaultWithEffects, records: Records): readonl
     ...effects,
     ...(fault.localEffect ? [fault.localEffect] : []),
     ...writes,
-    ...(fault.ending ? [fault.ending] : []),
+    ...(fault.endings ?? []),
   ];
 }
 
-function describeElections(elected: readonly Tenure[]): readonly string[] {
+function describeElections(elected: readonly Tenure[], records: Records): readonly string[] {
   const shown = elected.length > ELECTIONS_SHOWN_MAX ? elected.slice(-1) : elected;
-  const skipped = elected.slice(0, -shown.length).map(({ term }) => term);
-  const failed =
-    skipped.length > 0 ? [`the leaders of ${skipped.length} terms could not commit`] : [];
-  return [...failed, ...shown.map(describeElection)];
-}
-
-function describeElection({ campaign, leader, term, won }: Tenure): string {
-  if (won === null) return `node ${leader} was elected in term ${term}`;
-  const votes = /votes \((.*)\)/.exec(won.reason)?.[1];
-  const elected = `node ${leader} was elected in term ${term}${votes ? ` by ${votes}` : ""}`;
-  if (campaign === null) return elected;
-  if (campaign.event === "TimeoutNow")
-    return `${elected}, because leadership was transferred to it`;
-  if (campaign.from === "follower.disconnected")
-    return `${elected}, because it had lost its connections to the leader`;
-  if (campaign.reason.startsWith("had "))
-    return (
-      `${elected}, because it ` +
-      `${campaign.reason.replace("had no contact with", "had not heard from")}`
-    );
-  if (campaign.from === null) return `${elected}, because it is the only voter`;
-  return `${elected}, because ${asSeenBy(leader, campaign.reason)}`;
+  const skipped = elected.length - shown.length;
+  return [
+    ...(skipped > 0 ? [`${skipped} leaders lasted only briefly`] : []),
+    ...shown.map(({ campaign, leader, term, won }) => {
+      const voters = causeOf(won, "won")?.nodes;
+      const by = voters ? ` by ${records.nodes(voters)}` : "";
+      const cause = causeOf(campaign, "no_connection", "no_contact", "only_voter");
+      const why = causeOf(campaign, "chosen")
+        ? "leadership was transferred to it"
+        : cause && describeCause(cause, { ...records.voiceOf(leader), self: "it" });
+      const election = `${records.nodes([leader])} was elected in term ${term}${by}`;
+      return why ? `${election}, because ${why}` : election;
+    }),
+  ];
 }
 
 function caveatsOf(incident: FaultWithEffects, data: ReportData): readonly string[] {
   const { fault, interruptions } = incident;
   const ofLoad = interruptions.map((interruption) => {
     const writes = writesIn(data, interruption);
-    const at = formatTime(interruption.fromMs);
-    if (writes === null)
-      return (
-        `the load at ${at} is not recorded, so the records do not show how many writes ` +
-        "were affected"
-      );
+    if (writes === null || !hasLoadAt(data, interruption.fromMs))
+      return "nodes keep their load for an hour while they run, so some writes are not counted";
     return writes.total === 0
-      ? `no node recorded a write around ${at}, so that outage may not have affected any client`
+      ? `no node recorded a write around ${formatTime(interruption.fromMs)}, ` +
+          "so that outage may not have affected any client"
       : null;
   });
   const hasElection =
