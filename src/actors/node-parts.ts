@@ -232,6 +232,7 @@ function listModules(options: NodeSettings, parts: CoreParts, events: NodeEvents
     parts.backupMonitor,
     parts.downloads,
     parts.watches,
+    parts.streams,
     parts.commitNotifier,
     parts.renewals,
     parts.transfers,

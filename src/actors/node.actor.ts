@@ -157,7 +157,6 @@ export class NodeActor {
     if (this.handle.status.stopping) return;
     this.handle.status.leaving = true;
     this.handle.status.stopping = true;
-    this.parts.streams.stop();
     for (const module of this.parts.modules.toReversed()) module.stop?.();
     await this.#options.transport.stop();
     await new Promise<void>((resolve) => this.#options.log.close(resolve));
