@@ -54,6 +54,7 @@ export const moveMutants: readonly Mutant[] = [
     bug: "A move overwrites a key that exists under the new name.",
     source: "Redis: RENAME instead of RENAMENX",
     caughtBy: [MOVES],
+    firstSeed: 3,
     patches: (countCall) => [
       replace<MovePlanner["isFree"]>(MovePlanner.prototype, "isFree", () => () => {
         countCall();
