@@ -1,7 +1,7 @@
 /** Runs the examples of the manual and of the client's JSDoc, and checks the cited tests. */
 import { afterAll, beforeEach, describe, expect, test } from "bun:test";
 import { existsSync, readdirSync } from "node:fs";
-import { createClient, isClientError } from "../src/client";
+import { type Client, createClient, isClientError } from "../src/client";
 import { testApi } from "./api/rest/test-api";
 import { readPage } from "./support/markdown";
 
@@ -11,9 +11,11 @@ const server = Bun.serve({
   hostname: "127.0.0.1",
   fetch: (request) => api.fetch(request),
 });
-const client = createClient({ endpoints: [server.url.origin] });
+let client: Client;
 beforeEach(() => {
   ({ api } = testApi());
+  // An earlier client's batch stream would still lead to the previous node.
+  client = createClient({ endpoints: [server.url.origin] });
 });
 afterAll(() => server.stop(true));
 
