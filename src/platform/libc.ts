@@ -6,6 +6,7 @@ const FUNCTIONS = {
   // It is variadic. Only its fixed arguments are passed the same way on every processor.
   fcntl: { args: [i32, i32], returns: i32 },
   flock: { args: [i32, i32], returns: i32 },
+  getpeername: { args: [i32, ptr, ptr], returns: i32 },
   getsockname: { args: [i32, ptr, ptr], returns: i32 },
   getsockopt: { args: [i32, i32, i32, ptr, ptr], returns: i32 },
   setenv: { args: [ptr, ptr, i32], returns: i32 },

@@ -31,34 +31,49 @@ export function limitConnections(api: Listener, etcd: Listener | null): () => vo
     server.closeIdleConnections();
     etcd?.server.closeIdleConnections();
     if (!isShortOfFiles()) return;
-    const apiMs = server.pendingRequests === 0 ? PARTIAL_REQUEST_IDLE_MS : ACTIVE_REQUEST_IDLE_MS;
+    const apiMs = requestIdleMsOf(api);
     closeSilentConnections(
       new Map([
         [server.port, apiMs],
         [parsePort(api.address), apiMs],
         ...(etcd === null ? [] : [[parsePort(etcd.address), ETCD_IDLE_MS] as const]),
       ]),
+      new Map(etcd === null ? [] : [[etcd.server.port, requestIdleMsOf(etcd)]]),
     );
   };
   const timer = setInterval(check, CHECK_MS).unref();
   return () => clearInterval(timer);
 }
 
+const requestIdleMsOf = ({ server }: Listener): number =>
+  server.pendingRequests === 0 ? PARTIAL_REQUEST_IDLE_MS : ACTIVE_REQUEST_IDLE_MS;
+
+type LimitsByPort = ReadonlyMap<number | undefined, number>;
+
 const parsePort = (address: Address) => parseHostAndPort(address)?.port ?? undefined;
 
 /**
  * Closes connections that have never sent data, or that have been idle for the limit that
  * `silenceMsMax` sets for their port. Only Linux reports the idle time.
+ *
+ * `unansweredMsMax` applies to a relay's own connections, by the port of its server. If they and
+ * their clients hold all descriptors, that server cannot accept any of them.
  */
-function closeSilentConnections(silenceMsMax: ReadonlyMap<number | undefined, number>): void {
+function closeSilentConnections(silenceMsMax: LimitsByPort, unansweredMsMax: LimitsByPort): void {
   const library = process.platform === "linux" ? cLibrary() : null;
   if (library === null) return;
   // Tries every number, because listing the open descriptors would need a free one.
   for (let descriptor = 0; descriptor < connectionFilesMax; descriptor++) {
     const silenceMs = readIdleMs(descriptor, library);
     if (silenceMs === null || silenceMs < PARTIAL_REQUEST_IDLE_MS) continue;
-    const limitMs = silenceMsMax.get(readLocalPort(descriptor, library));
-    if (limitMs !== undefined && silenceMs >= limitMs) library.shutdown(descriptor, SHUT_RDWR);
+    const limitMs = silenceMsMax.get(readPort(descriptor, library.getsockname));
+    const isSilent = limitMs !== undefined && silenceMs >= limitMs;
+    const relayMs = unansweredMsMax.get(readPort(descriptor, library.getpeername));
+    const isUnanswered =
+      relayMs !== undefined &&
+      silenceMs === Number.POSITIVE_INFINITY &&
+      info.getUint32(LAST_DATA_SENT, true) >= relayMs;
+    if (isSilent || isUnanswered) library.shutdown(descriptor, SHUT_RDWR);
   }
 }
 
@@ -77,7 +92,7 @@ const info = new DataView(new ArrayBuffer(TCP_INFO_BYTES));
 const address = new DataView(new ArrayBuffer(128));
 const length = new Uint32Array(1);
 
-/** Returns the idle time, or null if the descriptor is not an established TCP connection. */
+/** Fills `info`. Returns the idle time, or null unless it is an established TCP connection. */
 function readIdleMs(descriptor: number, { getsockopt }: CLibrary): number | null {
   length[0] = info.byteLength;
   const result = getsockopt(descriptor, IPPROTO_TCP, TCP_INFO, ptr(info), ptr(length));
@@ -86,8 +101,8 @@ function readIdleMs(descriptor: number, { getsockopt }: CLibrary): number | null
   return Math.min(info.getUint32(LAST_DATA_SENT, true), info.getUint32(LAST_DATA_RECEIVED, true));
 }
 
-/** Returns the local port, which has the same offset in IPv4 and IPv6 socket addresses. */
-function readLocalPort(descriptor: number, { getsockname }: CLibrary): number {
+/** Returns the port of one end, which has the same offset in IPv4 and IPv6 socket addresses. */
+function readPort(descriptor: number, getName: CLibrary["getsockname"]): number {
   length[0] = address.byteLength;
-  return getsockname(descriptor, ptr(address), ptr(length)) === 0 ? address.getUint16(2) : 0;
+  return getName(descriptor, ptr(address), ptr(length)) === 0 ? address.getUint16(2) : 0;
 }
