@@ -10,7 +10,7 @@ import { replace } from "../../checker/mutants/mutant";
 import { playIncidents } from "../../ui/report/seeded-incidents";
 
 const [first, last] = process.env.STORY_SEEDS?.split("-").map(Number) ?? [];
-const FIXED_SEEDS = [3, 17, 88, 98, 134, 151];
+const FIXED_SEEDS = [3, 88, 151, 1025, 1126, 1188, 1194, 2128, 3013];
 const seeds = first ? Array.from({ length: last - first + 1 }, (_, at) => first + at) : FIXED_SEEDS;
 const total = { incidents: 0, named: 0 };
 

@@ -105,8 +105,10 @@ export class RecordedCluster {
     const responding = this.sim.nodes.filter(
       (node) => node.running !== null && !node.isPaused && !unreachable.includes(node),
     );
+    const firstId = (node: SimulatedNode) => readJournal(node, true)[0]?.node ?? Number.MAX_VALUE;
     // If no clock can be measured, the story uses that of the node with the lowest ID.
-    const [reference] = responding.length > 0 ? [] : this.sim.nodes.toSorted((a, b) => a.id - b.id);
+    const [reference] =
+      responding.length > 0 ? [] : this.sim.nodes.toSorted((a, b) => firstId(a) - firstId(b));
     const nodes = this.sim.nodes.flatMap((node): NodeRecords[] => {
       const responds = responding.includes(node);
       const offsetMs = (responds ? node : reference)?.wallOffsetMs ?? 0;

@@ -99,6 +99,8 @@ const replacing =
       boot();
       stage.writeUntil(() => node.running !== null);
       Object.assign(injection, { from: [injection.from[0], stage.cluster.nowMs] });
+      // Without the records of its peers, only its promotion is known.
+      stage.note([kind, "membership"], [node], Number.POSITIVE_INFINITY);
     };
   };
 

@@ -9,7 +9,7 @@ import { causeOf, isFromEarlierRelease } from "../causes";
 import { peerOf } from "../runs";
 import type { FaultKind } from "./faults";
 import { around, between, type Moment, NEVER_MS, nth, overlaps, type Period } from "./moments";
-import type { Records, Run } from "./records";
+import type { Records, Run, Span } from "./records";
 
 export interface Absence extends Period {
   readonly node: number;
@@ -85,8 +85,10 @@ export function findLostLinks(records: Records): readonly LostLink[] {
 }
 
 export function findAbsences(records: Records, links: readonly LostLink[]): readonly Absence[] {
-  return [...new Set([...records.ids, ...links.map(({ peer }) => peer)])].flatMap((node) => {
+  const pauses = records.ids.flatMap((node) => findPauses(records, node));
+  const ends = [...new Set([...records.ids, ...links.map(({ peer }) => peer)])].flatMap((node) => {
     const seen: Sightings = {
+      pauses,
       lost: links.filter(({ peer }) => peer === node).sort((a, b) => a.fromMs - b.fromMs),
       linked: records.ids.flatMap((id) => records.spans(id, `link/${node}`, (to) => to === "open")),
     };
@@ -99,18 +101,20 @@ export function findAbsences(records: Records, links: readonly LostLink[]): read
       const absence = isKnown ? null : findUnrecorded(link, runs, seen);
       if (absence !== null) absences.push(absence);
     }
-    return [...absences, ...findPauses(records, node)];
+    return absences;
   });
+  return [...ends, ...pauses];
 }
 
 /** What the peers of one node recorded about their links to it. */
 interface Sightings {
   readonly lost: readonly LostLink[];
-  readonly linked: readonly Period[];
+  readonly linked: readonly Span[];
+  readonly pauses: readonly Absence[];
 }
 
 const relinkedMs = ({ linked }: Sightings, afterMs: number): number =>
-  Math.min(...linked.map(({ fromMs }) => fromMs).filter((atMs) => atMs > afterMs));
+  Math.min(...linked.map(({ fromMs }) => fromMs).filter((atMs) => atMs >= afterMs));
 
 /** Returns the absence that follows a run, or null if the records do not show one. */
 function findEnd(node: number, run: Run, next: Run | undefined, seen: Sightings): Absence | null {
@@ -164,10 +168,15 @@ function findUnrecorded(link: LostLink, runs: readonly Run[], seen: Sightings): 
   if (earlier.length === 0 && toMs !== NEVER_MS) return null;
   const lost = seen.lost.filter((each) => each.fromMs >= fromMs && each.fromMs < toMs);
   const hasExited = restart !== undefined || lost.some((each) => each.notListeningMs < toMs);
-  // A peer that kept its link proves that the process was running.
-  const isLinked = earlier.some((open) => open.toMs >= Math.min(toMs, fromMs + 2 * SILENCE_MS_MAX));
+  // A peer that ran and kept its link proves that the process was running.
+  const watched = { fromMs, toMs: Math.min(toMs, fromMs + 2 * SILENCE_MS_MAX) };
+  const isLinked = earlier.some(
+    (open) =>
+      open.toMs >= watched.toMs &&
+      !seen.pauses.some((pause) => pause.node === open.node && overlaps(pause, watched)),
+  );
   const isBrief = toMs - fromMs < (isDated ? PING_INTERVAL_MS : SILENCE_MS_MAX);
-  if (!hasExited && (isBrief || isLinked)) return null;
+  if ((isLinked && restart === undefined) || (isBrief && !hasExited)) return null;
   const together = lost.filter((each) => each.fromMs <= fromMs + CLOSE_MS_MAX);
   const heardMs = Math.max(
     ...earlier.map((open) => open.fromMs),

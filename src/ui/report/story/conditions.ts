@@ -48,7 +48,7 @@ function findEpisodes(records: Records, condition: Condition): readonly Fault[] 
     const [nodes, period] = [[...new Set(group.map(({ node }) => node))], cover(group)];
     const [title, start] = [
       condition.title(nodes, group),
-      around(period.fromMs, STALL_SAMPLE_MS / 2, STALL_SAMPLE_MS / 2),
+      around(period.fromMs, STALL_SAMPLE_MS, STALL_SAMPLE_MS),
     ];
     const count = groupOverlapping(group).length;
     const since = `from ${formatTime(period.fromMs)}`;

@@ -36,6 +36,8 @@ export function findMemberChanges({ memberships }: Records): readonly MemberChan
       // A node that starts reports its membership, which does not date the change.
       if (before === undefined || !record?.from) return [];
       const was = [...before.voters, ...before.learners];
+      // A new member replays the entries from before its time.
+      if (!was.includes(record.node)) return [];
       const changed = (
         change: MemberChange["change"],
         ids: readonly number[],

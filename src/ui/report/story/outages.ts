@@ -59,6 +59,9 @@ const STALLED: readonly string[] = ["no_quorum", "not_durable", "not_committed",
 /** A node that has started again is connected to its leader within this time. */
 const REJOIN_MS_MAX = 2_000;
 
+/** A follower has the length of a stall from the periodic checks of its leader. */
+const REPORT_DELAY_MS_MAX = 1_000;
+
 export function findInterruptions(
   records: Records,
   tenures: readonly Tenure[],
@@ -118,7 +121,7 @@ function findBlockingAbsences(
       (each) => voters.includes(each.node) && overlaps(each, instant(absence.fromMs)),
     );
     const toMs = Math.min(...absent.map((each) => each.toMs));
-    const isBlocking = voters.length - absent.length < quorumOf(voters) && toMs < tenure.toMs;
+    const isBlocking = voters.length - absent.length < quorumOf(voters);
     return isBlocking ? [{ ...absence, toMs }] : [];
   });
 }
@@ -160,8 +163,9 @@ function boundBlock(records: Records, span: Span, tenure: Tenure) {
   // A silent follower may have worked until its next heartbeat.
   const lateMs = first.to === "no_quorum" ? (stall?.age ?? 0) : 0;
   const began = sampled(first.wall_ms - (stall?.age ?? 0));
+  const earliestMs = began.earliestMs - (stall && node !== tenure.leader ? REPORT_DELAY_MS_MAX : 0);
   return {
-    start: nth([{ ...began, latestMs: began.latestMs + lateMs }, tenure.start], 2),
+    start: nth([{ ...began, earliestMs, latestMs: began.latestMs + lateMs }, tenure.start], 2),
     end: nth([end, tenure.stop], 1),
   };
 }

@@ -3,7 +3,7 @@ import { formatList } from "../../../base/wording";
 import type { Transition } from "../../../client/index";
 import type { Voice } from "../../../model/causes";
 import { causeOf } from "../causes";
-import type { NodeRecords, ReportData } from "../data";
+import type { ClockOffset, NodeRecords, ReportData } from "../data";
 import { findNames } from "../names";
 import { isExit, isStart, splitRuns } from "../runs";
 import { NEVER_MS, type Period } from "./moments";
@@ -55,18 +55,20 @@ export class Records {
       measured.length > 0
         ? measured
         : nodes.filter((node) => node.transitions.length > 0).slice(0, 1);
+    const errorsMs = [0];
     for (const node of nodes) {
-      const offsetMs = references.includes(node) ? null : estimateOffset(node, references);
-      if (offsetMs !== null) this.alignedMs.set(node.id, offsetMs);
+      const estimate = references.includes(node) ? null : estimateOffset(node, references);
+      if (estimate !== null) this.alignedMs.set(node.id, estimate.offset_ms);
+      errorsMs.push((estimate?.uncertainty_ms ?? 0) + (node.clock?.uncertainty_ms ?? 0));
       const transitions = node.transitions.map((each) => ({
         ...each,
-        wall_ms: each.wall_ms - (offsetMs ?? 0),
+        wall_ms: each.wall_ms - (estimate?.offset_ms ?? 0),
       }));
       this.#runs.set(node.id, readRuns(transitions, node.responded));
     }
     const lastMs = this.ids.map((id) => this.runs(id).at(-1)?.transitions.at(-1)?.wall_ms ?? 0);
     this.endMs = Math.max(...lastMs, nodes.some((node) => node.responded) ? created_ms : 0);
-    this.clockErrorMs = 2 * Math.max(0, ...nodes.map(({ clock }) => clock?.uncertainty_ms ?? 0));
+    this.clockErrorMs = 2 * Math.max(...errorsMs);
     this.#names = findNames(nodes);
     this.memberships = this.all("membership").flatMap((record) => {
       const { learners = [], nodes: voters = [] } = causeOf(record, "members") ?? {};
@@ -169,19 +171,38 @@ function readRuns(transitions: readonly Transition[], isRunning: boolean): reado
   }));
 }
 
+/** Both ends of a link record its opening within one round trip, which is at most this long. */
+const ROUND_TRIP_MS_MAX = 100;
+/** Older connections may be from before a clock was set. */
+const COMPARED_LINKS_MAX = 6;
+
 /**
- * Estimates how far a node's clock is ahead. Both ends of a link record its opening within one
- * round trip, so the node's last link to a peer has a counterpart in the peer's records.
- * The smallest difference counts, because a journal may have lost its last records.
+ * Estimates how far a node's clock is ahead, from the openings of its links to and from its peers.
+ * The records do not say which belong together, so the difference that most pairs share counts.
  */
-function estimateOffset(node: NodeRecords, references: readonly NodeRecords[]): number | null {
-  const opened = ({ transitions }: NodeRecords, machine: string): readonly Transition[] =>
-    transitions.filter((each) => each.machine === machine && each.to === "open");
-  const offsets = references.flatMap((peer) => {
-    const dialed = opened(node, `link/${peer.id}`);
-    const accepted = opened(peer, `acceptance/${node.id}`);
-    const [own, theirs] = [dialed.at(-1), accepted.at(-1)];
-    return own && theirs ? [own.wall_ms - theirs.wall_ms] : [];
-  });
-  return offsets.sort((a, b) => Math.abs(a) - Math.abs(b))[0] ?? null;
+function estimateOffset(node: NodeRecords, references: readonly NodeRecords[]): ClockOffset | null {
+  const openedMs = ({ transitions }: NodeRecords, machine: string): readonly number[] =>
+    transitions
+      .flatMap((each) => (each.machine === machine && each.to === "open" ? each.wall_ms : []))
+      .slice(-COMPARED_LINKS_MAX);
+  const compare = (peer: NodeRecords, own: string, theirs: string): readonly number[] =>
+    openedMs(node, `${own}/${peer.id}`).flatMap((ownMs) =>
+      openedMs(peer, `${theirs}/${node.id}`).map((theirMs) => ownMs - theirMs),
+    );
+  const differences = references
+    .flatMap((peer) => [
+      ...compare(peer, "link", "acceptance"),
+      ...compare(peer, "acceptance", "link"),
+    ])
+    .sort((a, b) => Math.abs(a) - Math.abs(b));
+  const [shared] = differences
+    .map((ms) => differences.filter((other) => Math.abs(other - ms) <= ROUND_TRIP_MS_MAX))
+    .sort((a, b) => b.length - a.length);
+  if (shared === undefined) return null;
+  // The dialing end is the later one, so the two directions enclose the true offset.
+  const [minMs, maxMs] = [Math.min(...shared), Math.max(...shared)];
+  return {
+    offset_ms: Math.round((minMs + maxMs) / 2),
+    uncertainty_ms: Math.ceil((maxMs - minMs) / 2) + 1,
+  };
 }
