@@ -94,6 +94,12 @@ export const TABLES: readonly Table[] = [
     rows: [
       ...usualRows(USUAL),
       ...rows(CONCURRENT, ["perSecond"], { ...GATHERED, Balsa: "balsa" }, ", etcd batched by hand"),
+      ...rows(
+        SINGLE,
+        ["perSecond"],
+        { ...ON_ETCD, etcd: "etcd at its leader" },
+        ", etcd at its leader",
+      ),
     ],
     featured: ["sets, 64 callers: per second"],
     headlines: [
