@@ -36,7 +36,9 @@ if (when === "before") await mock();
 const surroundings = { nowMs: () => performance.now() / 50 };
 const client = (await import("@balsa/client")).createClient({ endpoints: [url], surroundings });
 async function plainSets() {
-  const metrics = await (await fetch(url + "/metrics")).text();
+  // nock 15 intercepts only new connections.
+  const headers = { connection: "close" };
+  const metrics = await (await fetch(url + "/metrics", { headers })).text();
   return Number(/route="\\/set",status="200"} (\\d+)/.exec(metrics)?.[1] ?? 0);
 }
 const before = await plainSets();
