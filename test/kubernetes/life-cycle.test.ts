@@ -55,9 +55,14 @@ const status = async () => JSON.parse(await kubectl("exec balsa-0 -- balsa statu
 const secrets = () => kubectl("get secret balsa-tls balsa-auth -o jsonpath={.items[*].data}");
 const install = (chart: string, settings: string) =>
   cluster.helm("install", "balsa", chart, "--set", `${VALUES},${settings}`);
-const uninstall = () => cluster.helm("uninstall", "balsa", "--cascade=foreground", "--wait");
 const upgrade = (setting: string) =>
   cluster.helm("upgrade", "balsa", CHART, "--reuse-values", "--set", setting);
+
+/** Helm 4's `--wait` can give up at once, or miss the deletion (helm/helm#31766). */
+async function uninstall() {
+  await cluster.helm("uninstall", "balsa");
+  await untilPasses(async () => expect(await pods()).toEqual([]));
+}
 
 /** Returns the shell blocks under a heading of the manual's page. */
 function commandsOf(heading: string): string[] {
@@ -291,6 +296,8 @@ stage("disaster: restore a scheduled backup on empty volumes", async () => {
 
   const [save, remove, createSecrets, restore] = commandsOf("Restore a backup");
   await cluster.shell(save);
+  await cluster.shell(remove);
+  // The commands must also succeed if nothing is left.
   await cluster.shell(remove);
   await kubectl("delete secret balsa-auth balsa-tls");
   await cluster.shell(createSecrets);
