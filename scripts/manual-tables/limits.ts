@@ -30,7 +30,10 @@ function flagDefault(name: string): string {
 }
 
 const DATA: readonly Row[] = [
-  ["Key", `${size(limits.KEY_BYTES_MAX)} of UTF-8, and not empty. A URL holds less.`],
+  [
+    "Key",
+    `${size(limits.KEY_BYTES_MAX)} of UTF-8, and not empty. A [URL](#keys-in-urls) holds less.`,
+  ],
   [
     "Value",
     `${size(limits.VALUE_BYTES_MAX)} of UTF-8 text, bytes, or JSON without whitespace between ` +
