@@ -206,7 +206,8 @@ export class NodeHandle {
   /**
    * Runs a transaction that only reads. An earlier attempt with `after` may have gone through the
    * log and released later writes, so its result takes precedence. That is checked after the read,
-   * when this node has applied everything that the read could see.
+   * when this node has applied everything that the read could see. If the session has expired, that
+   * result may be lost, so the transaction is refused like a write.
    */
   #readTxn(request: TxnRequest, context: RequestContext, done: Done<TxnResponse>): void {
     const { reader } = this.parts;
@@ -216,7 +217,9 @@ export class NodeHandle {
       const earlier = this.options.projection.findEarlierResult(request.command, account);
       if (earlier === null || earlier === "refused") return done(response);
       response.release?.();
-      reader.txnResults(request, earlier, done, requester);
+      if (earlier !== "expired") return reader.txnResults(request, earlier, done, requester);
+      const { index, revision, term } = response;
+      done({ kind: "refused", reason: "sessionExpired", revision, term, index });
     });
   }
 

@@ -78,7 +78,7 @@ export class SpaceCheck {
         if (confirmedIn !== host.context.currentTerm) return "confirm";
         if (isInFlight(key)) return "wait";
         const earlier = projection.findEarlierResult(command, decodeAccountId(bytes));
-        if (earlier !== "refused") return earlier ?? decision;
+        if (typeof earlier !== "string") return earlier ?? decision;
         // An earlier attempt may have been applied. Only an entry can produce the exact refusal.
         if (diskError !== null) return withUnknownOutcome(diskError);
         decision = checkQuota(command, account, false);

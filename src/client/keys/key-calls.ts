@@ -6,7 +6,7 @@ import type { Sessions } from "../calls/sessions";
 import type { Call, CallOptions } from "../http/call";
 import { clientError, contextWithoutAttempt } from "../http/error-mapping";
 import type { Shape } from "../model/checks";
-import { isClientError } from "../model/errors";
+import { type ClientError, isClientError } from "../model/errors";
 import { isTxnAnswer } from "../model/responses";
 import type { StaleRead } from "../model/results";
 import { decodeItem, type JsonText } from "../model/values";
@@ -24,6 +24,10 @@ interface ReadBounds extends CallOptions {
 /** Stale reads and reads of the past take no turn. */
 const isOrdered = ({ consistency, revision }: ReadBounds): boolean =>
   consistency !== "stale" && revision === undefined;
+
+/** Whether the log may have executed a read that failed. The two codes concern only its result. */
+const mayHaveRead = ({ code, facts }: ClientError): boolean =>
+  facts.outcome === "unknown" || code === "compacted" || code === "too_large";
 
 export class KeyCalls {
   private readonly orders: PerRequest<Order>;
@@ -86,7 +90,7 @@ export class KeyCalls {
    * executed the read, it may have executed later writes too, which another read would see.
    */
   private nullIfRefused(error: unknown): null {
-    if (!isClientError(error) || error.facts.outcome !== "unknown") return null;
+    if (!isClientError(error) || !mayHaveRead(error)) return null;
     const context = contextWithoutAttempt(this.order.calls.endpoints.current);
     const retryable = error.code !== "aborted";
     const detail = `a read between two writes got no result: ${error.facts.detail}`;

@@ -23,6 +23,13 @@ export interface CachedResult {
   readonly result: CommandResult;
 }
 
+/**
+ * The first result of a command that is a retry, or null if it is new. Otherwise, it would not be
+ * executed: its session has "expired" or moved on, or it is "refused" because its key conflicts or
+ * the account has lost the right to the result.
+ */
+export type EarlierResult = CommandResult | "expired" | "refused" | null;
+
 /** The last result of a session's slot. */
 export interface SlotResult extends CachedResult {
   readonly sequence: number;

@@ -15,7 +15,7 @@ import { OWNER_LEVEL } from "../../model/levels";
 import { parseSessionKey, type SessionKey } from "../../model/session";
 import type { AccountId, LogEntry } from "../../model/types";
 import { alarmRefusal } from "./alarms";
-import type { CachedResult, Fingerprint } from "./cached-result";
+import type { CachedResult, EarlierResult, Fingerprint } from "./cached-result";
 import { isAllowed } from "./command-authorization";
 import { type Execution, handleCommand, refuse } from "./command-handlers";
 import { computeFingerprint, findEarlierUse } from "./idempotency";
@@ -74,7 +74,7 @@ export class CommandApplier {
   }
 
   /** See `KvReader.findEarlierResult`. */
-  findEarlierResult(command: StoredCommand, id: AccountId): CommandResult | "refused" | null {
+  findEarlierResult(command: StoredCommand, id: AccountId): EarlierResult {
     const state = this.#state;
     const { access, level } = state;
     const key = command.idempotencyKey;
@@ -83,8 +83,8 @@ export class CommandApplier {
     const sessionKey = findSessionKey(state, key);
     const use = { key, sessionKey, fingerprint: computeFingerprint(command) };
     const earlier = this.#findEarlier(command, use, account);
-    if (earlier === null) return null;
-    if (typeof earlier === "string") return "refused";
+    if (earlier === null || earlier === "expired") return earlier;
+    if (earlier === "mismatch") return "refused";
     const permission = !access.isEnabled || isAllowed(state, id, command);
     const isPermitted = typeof permission === "boolean" ? permission : runToEnd(permission);
     return isPermitted ? earlier.result : "refused";

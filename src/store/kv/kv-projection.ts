@@ -25,6 +25,7 @@ import {
   type Term,
   term,
 } from "../../model/types";
+import type { EarlierResult } from "./cached-result";
 import { ChangeReader } from "./change-reader";
 import { CommandApplier, UNFINISHED } from "./command-applier";
 import { estimateDeletedKeys, mayFreeData } from "./deleted-keys";
@@ -263,7 +264,7 @@ export class KvProjection implements KvReader {
     return findDrainStep(this.state, command);
   }
 
-  findEarlierResult(command: StoredCommand, account: AccountId): CommandResult | "refused" | null {
+  findEarlierResult(command: StoredCommand, account: AccountId): EarlierResult {
     return this.#applier.findEarlierResult(command, account);
   }
 

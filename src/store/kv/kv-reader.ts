@@ -17,6 +17,7 @@ import type {
   Revision,
   Term,
 } from "../../model/types";
+import type { EarlierResult } from "./cached-result";
 import type { ChangeReader } from "./change-reader";
 import type { DrainStep } from "./draining";
 import type { HoldingsReader } from "./holdings";
@@ -107,12 +108,8 @@ export interface KvReader {
   mayFreeData(command: StoredCommand): boolean;
   /** See `draining.ts`. */
   findDrainStep(command: StoredCommand): DrainStep | null;
-  /**
-   * Returns the cached result if a command of an account is a retry, and null if it is new.
-   * "refused": it would not be executed, because its key conflicts, its session is gone or the
-   * account has lost the right to the result.
-   */
-  findEarlierResult(command: StoredCommand, account: AccountId): CommandResult | "refused" | null;
+  /** Looks up the idempotency key of an account's command. */
+  findEarlierResult(command: StoredCommand, account: AccountId): EarlierResult;
 
   /** Whether compacted history is still waiting to be freed by later entries. */
   readonly hasHistoryToFree: boolean;

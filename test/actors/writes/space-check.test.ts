@@ -21,7 +21,7 @@ function leading({ disk = null, held = {}, quota = "accept", ...state } = {}) {
     ...{ appliedTerm: 2, level: LEVEL_MAX, ...state },
     holdings: { total, of: (name) => (name === LARGE ? total : { leases: 0, sessions: 0 }) },
     findEarlierResult: ({ idempotencyKey }) =>
-      ({ applied: FIRST_RESULT, expired: "refused" })[idempotencyKey] ?? null,
+      ({ applied: FIRST_RESULT, expired: "expired" })[idempotencyKey] ?? null,
   };
   const space = new SpaceCheck({
     diskMonitor: { refuse: () => disk, onAccepted: () => {} },

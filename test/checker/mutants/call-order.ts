@@ -4,6 +4,8 @@ import { KeyCalls } from "../../../src/client/keys/key-calls";
 import { Order, type Turn } from "../../../src/client/order/order";
 import { overloaded } from "../../../src/model/errors";
 import { LEVEL_MAX } from "../../../src/model/levels";
+import { summarize } from "../../../src/model/txn-summary";
+import { CommandApplier } from "../../../src/store/kv/command-applier";
 import { inspect } from "../../support/inspect";
 import { CALL_ORDER } from "../check-names";
 import { type Mutant, replace } from "./mutant";
@@ -38,6 +40,28 @@ const retrying: Script = {
     run.cluster.run(100);
     for (const node of kit.nodes) kit.boot(node);
     run.cluster.run(6000);
+  },
+};
+
+/** The results of reads between writes are lost, and their sessions expire before the retry. */
+const losingReads: Script = {
+  setup: { isCramped: true },
+  seedsMax: 8,
+  play({ kit, run }) {
+    kit.until(() => kit.nodes.every(({ running }) => running?.projection.level === LEVEL_MAX));
+    const leader = kit.leader();
+    const proposals = inspect(leader)?.proposals;
+    if (proposals === undefined) throw new Error("the leader is down");
+    const propose = proposals.propose.bind(proposals);
+    proposals.propose = (command, context, settle) => {
+      const isRead = command.op === "txn" && summarize(command).isReadOnly;
+      propose(command, context, isRead ? () => {} : settle);
+    };
+    for (let count = 0; count < 4; count++) run.orderedCallers.start(leader, 100, 3000);
+    for (let count = 0; count < 30; count++) {
+      kit.set("other", `${count}`);
+      run.cluster.run(200);
+    }
   },
 };
 
@@ -79,5 +103,24 @@ export const callOrderMutants: readonly Mutant[] = [
       ),
     ],
     script: retrying,
+  },
+  {
+    id: "expired-read-repeated",
+    bug: "After its session has expired, the retry of a read between two writes reads again.",
+    source: "ours",
+    caughtBy: [CALL_ORDER],
+    patches: (countCall) => [
+      replace<CommandApplier["findEarlierResult"]>(
+        CommandApplier.prototype,
+        "findEarlierResult",
+        (findEarlierResult) =>
+          function (this: CommandApplier, command, account) {
+            countCall();
+            const earlier = findEarlierResult.call(this, command, account);
+            return earlier === "expired" ? "refused" : earlier;
+          },
+      ),
+    ],
+    script: losingReads,
   },
 ];

@@ -9,11 +9,14 @@ import {
   FUNCTION_TURN_MS_MAX,
 } from "../../../src/client/model/limits";
 import {
+  asNotApplied,
+  compacted,
   noLeader,
   notEnabled,
   outcomeUnknown,
   outOfSpace,
   overloaded,
+  refused,
 } from "../../../src/model/errors";
 import { FakeNetwork, fakeResponse, problem } from "../fake-network";
 
@@ -175,6 +178,20 @@ describe("calls on a hot key", () => {
     const results = await all(calls);
     expect(results).toMatchObject([undefined, {}, { code: "timeout" }, { revision: 2 }]);
     expect(results[2].facts).toMatchObject({ outcome: null, retryable: true });
+  });
+
+  test.each([
+    ["compacted", compacted("revision 1 is compacted")],
+    ["too large", refused("too_large", "the results would exceed the limit")],
+  ])("do not read outside the log if the read's result is %s", async (_, error) => {
+    const { all, client, network, read } = setUp();
+    network.backend.node.on("txn", async ({ command }, proceed) => {
+      const result = await proceed();
+      if (command.success[0].op === "range") throw asNotApplied(error);
+      return result;
+    });
+    const results = await all([read("n"), client.set("n", 1), read("n"), client.set("n", 2)]);
+    expect(results).toMatchObject([undefined, {}, { code: "timeout" }, { revision: 2 }]);
   });
 
   test("go on after one of them has failed for good", async () => {

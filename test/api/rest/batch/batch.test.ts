@@ -322,6 +322,22 @@ describe("after", () => {
     }
   });
 
+  test("makes the retry of a read fail once its session no longer has the result", async () => {
+    const { send } = testApi();
+    const { session } = (await send("POST", "/v1/sessions")).json();
+    const read = { txn: { then: [{ get: "a" }] }, idempotency_key: `${session}.0.1` };
+    await batch(send, [
+      { set: "a", value: 1, idempotency_key: "1" },
+      { ...read, after: "1" },
+      { set: "a", value: 3, idempotency_key: `${session}.0.2`, after: read.idempotency_key },
+    ]);
+    for (const retry of [read, { ...read, after: "1" }]) {
+      expect(statuses(await batch(send, [retry]))).toEqual(["session_expired"]);
+    }
+    const next = { ...read, idempotency_key: `${session}.0.3` };
+    expect(statuses(await batch(send, [next]))).toEqual([200]);
+  });
+
   test("does not reveal the idempotency keys of another account", async () => {
     const { send } = testApi();
     const as = ({ token }) => ({ authorization: `Bearer ${token}` });
