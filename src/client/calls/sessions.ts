@@ -68,10 +68,14 @@ export class Sessions {
 
   constructor(private readonly calls: Calls) {}
 
-  /** Runs a write exactly once, with the caller's idempotency key if there is one. */
+  /**
+   * Runs a write exactly once, with the caller's idempotency key if there is one. A transaction
+   * that only reads usually bypasses the log, so it does not keep its session alive.
+   */
   async write<Data>(
     keyedCall: KeyedCall<Data>,
     options: CallOptions & { readonly idempotencyKey?: string | undefined },
+    isReadOnly = false,
   ): Promise<Data> {
     const { calls } = this;
     const ownKey = options.idempotencyKey ?? null;
@@ -83,7 +87,7 @@ export class Sessions {
     const key = formatSessionKey({ session: session.id, slot: index, sequence: ++slot.sequence });
     try {
       const { data } = await calls.run(keyedCall(key), options);
-      session.usedAt = startedAt;
+      if (!isReadOnly) session.usedAt = startedAt;
       session.freeSlots.push(slot);
       return data;
     } catch (error) {

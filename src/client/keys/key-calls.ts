@@ -2,7 +2,7 @@
 import type { IdempotentOptions } from "../arguments/options";
 import type { Calls } from "../calls/calls";
 import { PerRequest } from "../calls/per-request";
-import type { Sessions } from "../calls/sessions";
+import type { KeyedCall, Sessions } from "../calls/sessions";
 import type { Call, CallOptions } from "../http/call";
 import { clientError, contextWithoutAttempt } from "../http/error-mapping";
 import type { Shape } from "../model/checks";
@@ -25,9 +25,11 @@ interface ReadBounds extends CallOptions {
 const isOrdered = ({ consistency, revision }: ReadBounds): boolean =>
   consistency !== "stale" && revision === undefined;
 
-/** Whether the log may have executed a read that failed. The two codes concern only its result. */
+/** A read can fail with these after its entry was applied, which releases the later writes. */
+const LATE_CODES: ReadonlySet<string> = new Set(["compacted", "too_large", "corrupt_alarm"]);
+
 const mayHaveRead = ({ code, facts }: ClientError): boolean =>
-  facts.outcome === "unknown" || code === "compacted" || code === "too_large";
+  facts.outcome === "unknown" || LATE_CODES.has(code);
 
 export class KeyCalls {
   private readonly orders: PerRequest<Order>;
@@ -136,10 +138,11 @@ export class KeyCalls {
     options: IdempotentOptions,
     turn?: Turn,
   ): Promise<Data> {
-    return this.sessions.write((idempotencyKey) => {
+    const keyedCall: KeyedCall<Data> = (idempotencyKey) => {
       const call = toCall(operation, shape, idempotencyKey);
       return turn === undefined ? call : this.inChain(call, turn);
-    }, options);
+    };
+    return this.sessions.write(keyedCall, options, turn?.isWrite === false);
   }
 
   /** Makes a call name the one before it in its chain, and wait again if that one is missing. */

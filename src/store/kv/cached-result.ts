@@ -25,7 +25,7 @@ export interface CachedResult {
 
 /**
  * The first result of a command that is a retry, or null if it is new. Otherwise, it would not be
- * executed: its session has "expired" or moved on, or it is "refused" because its key conflicts or
+ * executed: "expired" is as in `findSessionUse`, and "refused" means that its key conflicts or that
  * the account has lost the right to the result.
  */
 export type EarlierResult = CommandResult | "expired" | "refused" | null;

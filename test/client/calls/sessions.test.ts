@@ -142,6 +142,16 @@ describe("a write in a session", () => {
     await write();
     expect(lastKey()).toBe("key-2");
   });
+
+  test("avoids a session that only transactions without writes have used since", async () => {
+    const { client, lastKey, network, write } = await startSession();
+    network.stop(299_000);
+    await network.settle(client.txn({ then: [{ get: "a" }] }));
+    expect(lastKey()).toMatch(SESSION_KEY);
+    network.stop(2_000);
+    await write();
+    expect(lastKey()).toBe("key-2");
+  });
 });
 
 describe("after its session has expired", () => {

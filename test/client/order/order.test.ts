@@ -181,9 +181,10 @@ describe("calls on a hot key", () => {
   });
 
   test.each([
-    ["compacted", compacted("revision 1 is compacted")],
-    ["too large", refused("too_large", "the results would exceed the limit")],
-  ])("do not read outside the log if the read's result is %s", async (_, error) => {
+    compacted("revision 1 is compacted"),
+    refused("too_large", "the results would exceed the limit"),
+    refused("corrupt_alarm", "an operator has raised the CORRUPT alarm"),
+  ])("do not read outside the log if it has applied the read: $code", async (error) => {
     const { all, client, network, read } = setUp();
     network.backend.node.on("txn", async ({ command }, proceed) => {
       const result = await proceed();
