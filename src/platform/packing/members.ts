@@ -38,5 +38,9 @@ export async function* chunksOf(file: SourceFile): AsyncGenerator<Uint8Array> {
 }
 
 /** The decoder pauses until its output is read. Errors of both streams end the iteration. */
-export const decompress = (file: SourceFile, decoder: Transform): AsyncIterable<Uint8Array> =>
-  pipeline(Readable.from(chunksOf(file), { objectMode: false }), decoder, () => {});
+export function decompress(file: SourceFile, decoder: Transform): AsyncIterable<Uint8Array> {
+  // `pipeline` stops listening once the input is written. The decoder can fail after that, and
+  // before the iteration starts.
+  decoder.on("error", () => {});
+  return pipeline(Readable.from(chunksOf(file), { objectMode: false }), decoder, () => {});
+}

@@ -4,10 +4,14 @@ import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSyn
 import { open } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
-import { deflateSync, gzipSync, zstdCompressSync } from "node:zlib";
+import { createGunzip, deflateSync, gzipSync, zstdCompressSync } from "node:zlib";
 import { runToEnd } from "../../../src/base/sliced";
 import { StartupError } from "../../../src/model/errors";
-import { ARCHIVE_ENTRIES_MAX } from "../../../src/platform/packing/members";
+import {
+  ARCHIVE_ENTRIES_MAX,
+  CHUNK_BYTES,
+  decompress,
+} from "../../../src/platform/packing/members";
 import { listTar } from "../../../src/platform/packing/tar";
 import { unpack } from "../../../src/platform/packing/unpack";
 import { verifyBackup } from "../../../src/program/recovery/backups";
@@ -88,6 +92,13 @@ describe("a compressed file", () => {
     [/neither a backup nor an etcd snapshot/, Buffer.alloc(600, "unknown packing")],
     [/packed over 3 times/, gzipSync(gzipSync(gzipSync(gzipSync(backup))))],
   ])("is refused: %p", (cause, bytes) => expect(verify(bytes)).rejects.toThrow(cause));
+
+  test("that is cut off fails for its reader, even if decoding ends before reading starts", async () => {
+    const decoder = createGunzip({ chunkSize: CHUNK_BYTES });
+    const chunks = decompress(fileOf(gzipSync(text).subarray(0, -10)), decoder);
+    await new Promise((resolve) => decoder.once("close", resolve));
+    await expect(Array.fromAsync(chunks)).rejects.toThrow("unexpected end");
+  });
 
   test("is restored from S3", async () => {
     const fetch = () => new Response(gzipSync(snapshot));
