@@ -93,7 +93,7 @@ describe("a compressed file", () => {
     [/packed over 3 times/, gzipSync(gzipSync(gzipSync(gzipSync(backup))))],
   ])("is refused: %p", (cause, bytes) => expect(verify(bytes)).rejects.toThrow(cause));
 
-  test("that is cut off fails for its reader, even if decoding ends before reading starts", async () => {
+  test("that is cut off fails for a reader that starts after the decoder has failed", async () => {
     const decoder = createGunzip({ chunkSize: CHUNK_BYTES });
     const chunks = decompress(fileOf(gzipSync(text).subarray(0, -10)), decoder);
     await new Promise((resolve) => decoder.once("close", resolve));
