@@ -25,11 +25,9 @@ interface ReadBounds extends CallOptions {
 const isOrdered = ({ consistency, revision }: ReadBounds): boolean =>
   consistency !== "stale" && revision === undefined;
 
-/** A read can fail with these after its entry was applied, which releases the later writes. */
-const LATE_CODES: ReadonlySet<string> = new Set(["compacted", "too_large", "corrupt_alarm"]);
-
-const mayHaveRead = ({ code, facts }: ClientError): boolean =>
-  facts.outcome === "unknown" || LATE_CODES.has(code);
+/** Whether the log may have applied a failed read's entry, which releases the later writes. */
+const mayBeApplied = ({ code, facts }: ClientError): boolean =>
+  facts.outcome === "unknown" || ["compacted", "too_large", "corrupt_alarm"].includes(code);
 
 export class KeyCalls {
   private readonly orders: PerRequest<Order>;
@@ -92,7 +90,7 @@ export class KeyCalls {
    * executed the read, it may have executed later writes too, which another read would see.
    */
   private nullIfRefused(error: unknown): null {
-    if (!isClientError(error) || !mayHaveRead(error)) return null;
+    if (!isClientError(error) || !mayBeApplied(error)) return null;
     const context = contextWithoutAttempt(this.order.calls.endpoints.current);
     const retryable = error.code !== "aborted";
     const detail = `a read between two writes got no result: ${error.facts.detail}`;

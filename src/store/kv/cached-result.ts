@@ -24,9 +24,10 @@ export interface CachedResult {
 }
 
 /**
- * The first result of a command that is a retry, or null if it is new. Otherwise, it would not be
- * executed: "expired" is as in `findSessionUse`, and "refused" means that its key conflicts or that
- * the account has lost the right to the result.
+ * The first result of a retried command, or null for a new one. A string says why the command would
+ * not be executed:
+ * - "expired": its session has expired, has reused the slot, or belongs to another account.
+ * - "refused": its key was used for another command, or the account has lost the right to it.
  */
 export type EarlierResult = CommandResult | "expired" | "refused" | null;
 

@@ -21,7 +21,7 @@ function leading({ disk = null, held = {}, quota = "accept", ...state } = {}) {
     ...{ appliedTerm: 2, level: LEVEL_MAX, ...state },
     holdings: { total, of: (name) => (name === LARGE ? total : { leases: 0, sessions: 0 }) },
     findEarlierResult: ({ idempotencyKey }) =>
-      ({ applied: FIRST_RESULT, expired: "expired" })[idempotencyKey] ?? null,
+      ({ applied: FIRST_RESULT, expired: "expired", refused: "refused" })[idempotencyKey] ?? null,
   };
   const space = new SpaceCheck({
     diskMonitor: { refuse: () => disk, onAccepted: () => {} },
@@ -58,8 +58,8 @@ describe.each(["disk", "quota"])("with a full %s, a write", (full) => {
     ]);
   });
 
-  test("whose session is gone is never reported as not applied", () => {
-    const decision = decide("expired", 2);
+  test.each(["expired", "refused"])("whose key is %s is never reported as not applied", (key) => {
+    const decision = decide(key, 2);
     if (full === "quota") expect(decision).toBe("accept");
     else expect(decision).toMatchObject({ code: "out_of_space", facts: { outcome: "unknown" } });
   });

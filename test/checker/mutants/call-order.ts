@@ -9,17 +9,22 @@ import { CommandApplier } from "../../../src/store/kv/command-applier";
 import { inspect } from "../../support/inspect";
 import { CALL_ORDER } from "../check-names";
 import { type Mutant, replace } from "./mutant";
-import type { Script } from "./script";
+import type { Script, Stage } from "./script";
+
+/** Also returns the leader's write queue and its original `propose`, for a script to replace. */
+function leaderAtHighestLevel(kit: Stage["kit"]) {
+  kit.until(() => kit.nodes.every(({ running }) => running?.projection.level === LEVEL_MAX));
+  const leader = kit.leader();
+  const proposals = inspect(leader)?.proposals;
+  if (proposals === undefined) throw new Error("the leader is down");
+  return { leader, proposals, propose: proposals.propose.bind(proposals) };
+}
 
 /** The leader refuses every third write as overloaded, so its retry follows the later lines. */
 const refusingSome: Script = {
   seedsMax: 4,
   play({ kit, run }) {
-    kit.until(() => kit.nodes.every(({ running }) => running?.projection.level === LEVEL_MAX));
-    const leader = kit.leader();
-    const proposals = inspect(leader)?.proposals;
-    if (proposals === undefined) throw new Error("the leader is down");
-    const propose = proposals.propose.bind(proposals);
+    const { leader, proposals, propose } = leaderAtHighestLevel(kit);
     let count = 0;
     proposals.propose = (command, context, settle) => {
       if (++count % 3 === 0) settle(overloaded("no write slot is free", "not_applied"));
@@ -48,11 +53,7 @@ const losingReads: Script = {
   setup: { isCramped: true },
   seedsMax: 8,
   play({ kit, run }) {
-    kit.until(() => kit.nodes.every(({ running }) => running?.projection.level === LEVEL_MAX));
-    const leader = kit.leader();
-    const proposals = inspect(leader)?.proposals;
-    if (proposals === undefined) throw new Error("the leader is down");
-    const propose = proposals.propose.bind(proposals);
+    const { leader, proposals, propose } = leaderAtHighestLevel(kit);
     proposals.propose = (command, context, settle) => {
       const isRead = command.op === "txn" && summarize(command).isReadOnly;
       propose(command, context, isRead ? () => {} : settle);
