@@ -1,11 +1,11 @@
 /** The tables of routes and metrics, from what the leader of a simulated cluster serves. */
 import type { BackupSchedule } from "../../src/actors/backups/backup-scheduler";
 import { defaultLimits } from "../../src/actors/limits";
-import { renderMetrics } from "../../src/actors/observe/metric-text";
 import { CallMetrics } from "../../src/api/etcd/call-metrics";
 import { metricsResponse } from "../../src/api/etcd/metrics";
 import { HttpMetrics } from "../../src/api/rest/monitoring/http-metrics";
 import { assert } from "../../src/base/assert";
+import { renderMetrics } from "../../src/observe/metric-text";
 import { processMetrics } from "../../src/program/process/process-metrics";
 import { SimulatedCluster } from "../../src/simulation/cluster/cluster";
 import { createFrontEnds, type FrontEnds } from "../../src/simulation/node/front-ends";

@@ -21,7 +21,7 @@ import { defaultExpiryLimits } from "./retention/expiry";
 import { defaultCompactorLimits } from "./retention/history-compactor";
 import { defaultTimeRecorderLimits } from "./retention/time-recorder";
 import { defaultInstallerLimits } from "./snapshots/snapshot-installer";
-import { defaultSnapshotLimits } from "./snapshots/snapshotter";
+import { defaultSnapshotLimits } from "./snapshots/snapshotter.actor";
 import { defaultApplierLimits } from "./state/applier";
 import { defaultLevelLimits } from "./state/levels";
 import { defaultReadRunnerLimits } from "./state/read-runner";

@@ -17,7 +17,7 @@ import type { HistorySettings } from "./retention/history-compactor";
 import type { Clock } from "./runtime/clock";
 import type { Logger } from "./runtime/logger";
 import type { MachineWatch } from "./runtime/machine-watch";
-import type { SnapshotSettings } from "./snapshots/snapshotter";
+import type { SnapshotSettings } from "./snapshots/snapshotter.actor";
 
 export interface NodeOptions extends AdvertisedInfo {
   readonly identity: Identity;

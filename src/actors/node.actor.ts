@@ -13,7 +13,7 @@ import { namingLogger } from "./members/node-names";
 import { NodeHandle } from "./node-handle";
 import type { NodeOptions, NodeSettings } from "./node-options";
 import { assembleNode, type NodeParts } from "./node-parts";
-import type { RaftHost, RoleStatus } from "./raft/raft-host";
+import type { RaftHost, RoleStatus } from "./raft/raft.actor";
 import { bytesAfterSnapshot, raftInput } from "./raft/raft-input";
 import { defaultHistory } from "./retention/history-compactor";
 import { leaderMessage, noLeaderMessage, transferMessage } from "./runtime/phrases";

@@ -6,11 +6,11 @@ import { ENROLL_TIMEOUT_MS, type SubmitEnrollment } from "../actors/enrollment/r
 import { linkLimitsFor } from "../actors/links/link-environment";
 import { NodeActor } from "../actors/node.actor";
 import type { NodeHandle } from "../actors/node-handle";
-import { logStartup } from "../actors/observe/startup-log";
 import { Service, type ServiceOptions } from "../api/service/service";
 import { assert } from "../base/assert";
 import { noLeader } from "../model/errors";
 import type { Address, NodeId } from "../model/types";
+import { logStartup } from "../observe/startup-log";
 import { type OpenedStore, openStore } from "../store/directory/open-store";
 import { RevisionTimesFile } from "../store/directory/revision-times-file";
 import { BufferingLog } from "../store/log/buffering-log";

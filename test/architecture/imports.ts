@@ -5,12 +5,12 @@ import { type Rule, type Source, type SyntaxNode, violationAt, walk } from "./so
 const CORE = ["actors", "machines", "store", "codec"];
 /** The front ends and the service use a node only through its interface. */
 const NODE = ["actors/node-handle", "actors/runtime/clock"];
-const FRONT_ENDS = ["api/rest", "api/etcd", "api/service", "actors/observe"];
+const FRONT_ENDS = ["api/rest", "api/etcd", "api/service", "observe"];
 
 /**
  * The modules, and the modules, subfolders and files that each may import besides `model` and
  * `base`. A module may only name those after it, so imports go one way. A module inside another is
- * not part of it: to import `actors` does not allow `actors/observe`.
+ * not part of it: to import `platform` does not allow `platform/net`.
  */
 export const ALLOWED_IMPORTS: Readonly<Record<string, readonly string[]>> = {
   program: [
@@ -37,16 +37,16 @@ export const ALLOWED_IMPORTS: Readonly<Record<string, readonly string[]>> = {
     ...FRONT_ENDS,
     ...CORE,
   ],
-  assembly: ["api/service", "actors/observe", ...CORE],
+  assembly: ["api/service", "observe", ...CORE],
   "client/drivers": ["client"],
   client: [],
   "platform/net": ["platform", "api/grpc/h2", "actors/links/stream", "actors/runtime/logger"],
   platform: ["actors/runtime/clock", "actors/backups/backup-target", "store"],
-  "api/rest": ["api/service", "actors/observe", "codec", ...NODE],
-  "api/etcd": ["api/service", "api/grpc", "actors/observe", "codec", ...NODE],
+  "api/rest": ["api/service", "observe", "codec", ...NODE],
+  "api/etcd": ["api/service", "api/grpc", "observe", "codec", ...NODE],
   "api/service": NODE,
   "api/grpc": [],
-  "actors/observe": CORE,
+  observe: CORE,
   actors: ["machines", "store", "codec"],
   machines: [],
   store: ["codec"],

@@ -1,7 +1,7 @@
 /** If writes wait and nothing commits, every node reports it and the leader steps down. */
 import { describe, expect, test } from "bun:test";
 import { defaultLimits } from "../../src/actors/limits";
-import { explain } from "../../src/actors/observe/why/why";
+import { explain } from "../../src/observe/why/why";
 import { trusted } from "../../src/simulation/cluster/pending-request";
 import { simulate } from "../../src/simulation/cluster/simulation";
 import { compact } from "../checker/mutants/lagging";

@@ -2,7 +2,7 @@
 
 import { NodeActor } from "../../src/actors/node.actor";
 import type { NodeParts } from "../../src/actors/node-parts";
-import type { RaftHost } from "../../src/actors/raft/raft-host";
+import type { RaftHost } from "../../src/actors/raft/raft.actor";
 import type { Clock } from "../../src/actors/runtime/clock";
 import type { SimulatedNode } from "../../src/simulation/node/node";
 

@@ -8,7 +8,7 @@ import type { NodeId } from "../../model/types";
 import type { KvReader } from "../../store/kv/kv-reader";
 import type { ClusterView } from "../members/cluster-view";
 import { every, type Interval, type Module } from "../raft/module";
-import type { RaftHost } from "../raft/raft-host";
+import type { RaftHost } from "../raft/raft.actor";
 import type { PeerRequests } from "../requests/peer-requests";
 import type { Clock } from "../runtime/clock";
 import type { Logger } from "../runtime/logger";

@@ -12,7 +12,7 @@ import {
   type SnapshotOrigin,
 } from "../../store/snapshots/snapshot-format";
 import type { ClusterTime } from "../raft/cluster-time";
-import type { RaftHost } from "../raft/raft-host";
+import type { RaftHost } from "../raft/raft.actor";
 import type { Clock } from "../runtime/clock";
 import { runInSlices } from "../runtime/slices";
 import type { StateReader } from "../state/state-reader";

@@ -30,7 +30,7 @@ import type { MemberChanges } from "../members/member-changes";
 import type { Transfers } from "../members/transfers";
 import type { ClusterTime } from "../raft/cluster-time";
 import type { CommitNotifier } from "../raft/commit-notifier";
-import type { RaftHost } from "../raft/raft-host";
+import type { RaftHost } from "../raft/raft.actor";
 import type { RoundClock } from "../raft/round-clock";
 import type { PeerRequests } from "../requests/peer-requests";
 import type { Reads } from "../requests/reads";

@@ -10,7 +10,7 @@ import { type Member, membersOf, type NodeId } from "../../model/types";
 import type { ClusterView } from "../members/cluster-view";
 import type { MemberChanges } from "../members/member-changes";
 import type { Module } from "../raft/module";
-import type { RaftHost } from "../raft/raft-host";
+import type { RaftHost } from "../raft/raft.actor";
 import type { PeerRequests } from "../requests/peer-requests";
 import type { Clock } from "../runtime/clock";
 import type { Logger } from "../runtime/logger";

@@ -9,7 +9,7 @@ import { type Address, membersOf, type NodeId } from "../../model/types";
 import type { BackupSchedule } from "../backups/backup-scheduler";
 import type { ClusterView } from "../members/cluster-view";
 import type { Module } from "../raft/module";
-import type { RaftHost } from "../raft/raft-host";
+import type { RaftHost } from "../raft/raft.actor";
 import type { Logger } from "../runtime/logger";
 
 export interface FlagCheckOptions {

@@ -21,7 +21,7 @@ import type { Identity } from "../../store/ports";
 import type { ClusterView } from "../members/cluster-view";
 import type { MemberChanges } from "../members/member-changes";
 import { every, type Interval, type Module } from "../raft/module";
-import type { RaftHost, RoleStatus } from "../raft/raft-host";
+import type { RaftHost, RoleStatus } from "../raft/raft.actor";
 import type { Clock } from "../runtime/clock";
 import type { Logger } from "../runtime/logger";
 

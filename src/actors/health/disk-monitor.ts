@@ -4,7 +4,7 @@ import { outOfSpace, type RequestError } from "../../model/errors";
 import { getSpaceRules } from "../../model/request-kinds";
 import type { LogStore } from "../../store/ports";
 import { every, type Interval, type Module } from "../raft/module";
-import type { RaftHost } from "../raft/raft-host";
+import type { RaftHost } from "../raft/raft.actor";
 import type { Clock } from "../runtime/clock";
 import type { Logger } from "../runtime/logger";
 import { DISK_FULL, DISK_ON_RESERVE, QUORUM_LOW_ON_SPACE } from "../runtime/phrases";

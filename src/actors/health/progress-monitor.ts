@@ -20,7 +20,7 @@ import type { NodeId } from "../../model/types";
 import type { KvReader } from "../../store/kv/kv-reader";
 import type { ClusterTime } from "../raft/cluster-time";
 import { every, type Interval, type Module } from "../raft/module";
-import type { RaftHost } from "../raft/raft-host";
+import type { RaftHost } from "../raft/raft.actor";
 import type { Clock } from "../runtime/clock";
 import type { LagLimits } from "./replication-lag";
 

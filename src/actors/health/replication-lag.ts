@@ -2,7 +2,7 @@
 import { type LogIndex, logIndex } from "../../model/types";
 import type { KvReader } from "../../store/kv/kv-reader";
 import type { Module } from "../raft/module";
-import type { RaftHost } from "../raft/raft-host";
+import type { RaftHost } from "../raft/raft.actor";
 import type { Clock } from "../runtime/clock";
 
 export const defaultLagLimits = {

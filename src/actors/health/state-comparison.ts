@@ -16,7 +16,7 @@ import type { KvReader } from "../../store/kv/kv-reader";
 import type { LogStore } from "../../store/ports";
 import type { SnapshotStore } from "../../store/snapshots/snapshot-files";
 import { every, type Interval, type Module } from "../raft/module";
-import type { RaftHost } from "../raft/raft-host";
+import type { RaftHost } from "../raft/raft.actor";
 import type { PeerRequestLimits, PeerRequests } from "../requests/peer-requests";
 import type { Clock } from "../runtime/clock";
 import type { Logger } from "../runtime/logger";

@@ -10,7 +10,7 @@ import type { KvReader } from "../../store/kv/kv-reader";
 import type { Identity } from "../../store/ports";
 import type { LinkStatus, Transport } from "../links/transport";
 import type { Module } from "../raft/module";
-import type { RaftHost, RoleStatus } from "../raft/raft-host";
+import type { RaftHost, RoleStatus } from "../raft/raft.actor";
 import type { PeerRequestLimits, PeerRequests } from "../requests/peer-requests";
 import type { Clock } from "../runtime/clock";
 import type { Levels } from "../state/levels";

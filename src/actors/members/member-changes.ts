@@ -11,7 +11,7 @@ import {
 } from "../../model/errors";
 import type { OperatorRequest, PeerRequest, PeerResponse } from "../../model/messages";
 import type { LogIndex, MembershipChange, NodeId } from "../../model/types";
-import type { RaftHost } from "../raft/raft-host";
+import type { RaftHost } from "../raft/raft.actor";
 import { LeaderRequests } from "../requests/leader-requests";
 import type { Pending, QueuedRequest, QueueParts } from "../requests/request-queue";
 import type { ClusterView } from "./cluster-view";

@@ -13,7 +13,7 @@ import type { Address, Member, NodeId } from "../../model/types";
 import { membersOf } from "../../model/types";
 import type { Peer, Transport } from "../links/transport";
 import type { Module } from "../raft/module";
-import type { RaftHost, RoleStatus } from "../raft/raft-host";
+import type { RaftHost, RoleStatus } from "../raft/raft.actor";
 import type { Clock } from "../runtime/clock";
 import type { Deadline, Deadlines } from "../runtime/deadlines";
 

@@ -2,7 +2,7 @@
 import { RECOVER_OR_RESTORE } from "../../machines/lost-majority";
 import { isParticipating, mayVote } from "../../machines/raft/context";
 import type { RaftContext } from "../../machines/raft/types";
-import type { RaftHost } from "../raft/raft-host";
+import type { RaftHost } from "../raft/raft.actor";
 import type { ClusterView } from "./cluster-view";
 import {
   getReachability,

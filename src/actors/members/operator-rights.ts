@@ -9,7 +9,7 @@ import { hasClusterRight } from "../../model/access";
 import { forbidden, type RequestError } from "../../model/errors";
 import type { AccountId, NodeId } from "../../model/types";
 import type { KvReader } from "../../store/kv/kv-reader";
-import type { RaftHost } from "../raft/raft-host";
+import type { RaftHost } from "../raft/raft.actor";
 import type { Proposals } from "../writes/proposals";
 import type { ClusterView } from "./cluster-view";
 

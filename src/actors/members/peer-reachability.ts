@@ -4,7 +4,7 @@ import type { RaftContext } from "../../machines/raft/types";
 import type { ClusterStatus } from "../../model/cluster-status";
 import type { NodeId } from "../../model/types";
 import type { LinkStatus } from "../links/transport";
-import type { RaftHost } from "../raft/raft-host";
+import type { RaftHost } from "../raft/raft.actor";
 import { duration } from "../runtime/phrases";
 import type { ClusterView } from "./cluster-view";
 

@@ -4,7 +4,7 @@ import type { Hello } from "../../model/messages";
 import type { LogEntry, NodeId, SnapshotInfo } from "../../model/types";
 import type { KvProjection } from "../../store/kv/kv-projection";
 import type { Clock } from "../runtime/clock";
-import type { RoleStatus } from "./raft-host";
+import type { RoleStatus } from "./raft.actor";
 
 /**
  * A part of a node. The node calls each hook on all modules that have it, in the order of their

@@ -4,7 +4,7 @@ import type { PeerRequest, PeerResponse } from "../../model/messages";
 import type { NodeId, StartId } from "../../model/types";
 import type { Transport } from "../links/transport";
 import type { Module } from "../raft/module";
-import type { RoleStatus } from "../raft/raft-host";
+import type { RoleStatus } from "../raft/raft.actor";
 import type { Clock } from "../runtime/clock";
 import type { Deadline, Deadlines } from "../runtime/deadlines";
 

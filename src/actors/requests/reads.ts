@@ -10,7 +10,7 @@ import { type Holder, mayDisplace, STARTUP } from "../../model/shares";
 import type { KeySpan } from "../../model/txn";
 import type { LogIndex, NodeId } from "../../model/types";
 import type { KvReader } from "../../store/kv/kv-reader";
-import type { RaftHost } from "../raft/raft-host";
+import type { RaftHost } from "../raft/raft.actor";
 import { Admission } from "./admission";
 import {
   type Pending,

@@ -15,7 +15,7 @@ import {
 import type { BudgetUsage, Holder, Requester } from "../../model/shares";
 import { NO_ACCOUNT, type NodeId } from "../../model/types";
 import type { Module } from "../raft/module";
-import type { RoleStatus } from "../raft/raft-host";
+import type { RoleStatus } from "../raft/raft.actor";
 import type { Clock } from "../runtime/clock";
 import type { Deadline, Deadlines } from "../runtime/deadlines";
 import type { AdmissionLimits } from "./admission";

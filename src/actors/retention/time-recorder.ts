@@ -10,7 +10,7 @@ import type { KvReader } from "../../store/kv/kv-reader";
 import type { ProgressLimits } from "../health/progress-monitor";
 import type { ClusterTime } from "../raft/cluster-time";
 import { every, type Interval, type Module } from "../raft/module";
-import type { RaftHost } from "../raft/raft-host";
+import type { RaftHost } from "../raft/raft.actor";
 import type { Clock } from "../runtime/clock";
 
 export const defaultTimeRecorderLimits = {

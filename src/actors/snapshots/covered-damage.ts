@@ -1,5 +1,5 @@
 import type { CoveredDamageError } from "../../store/ports";
-import type { RaftHost } from "../raft/raft-host";
+import type { RaftHost } from "../raft/raft.actor";
 import type { Logger } from "../runtime/logger";
 
 /** Warns of a damaged entry, and discards the log up to the snapshot that covers it. */

@@ -15,10 +15,10 @@ import { type LogStore, NoSpaceError, SnapshotDamagedError } from "../../store/p
 import type { SnapshotReceiving, SnapshotStore } from "../../store/snapshots/snapshot-files";
 import type { LoadedSnapshot } from "../../store/snapshots/snapshot-loader";
 import type { Module } from "../raft/module";
-import type { RaftHost } from "../raft/raft-host";
+import type { RaftHost } from "../raft/raft.actor";
 import type { Clock } from "../runtime/clock";
 import type { Logger } from "../runtime/logger";
-import type { Snapshotter } from "./snapshotter";
+import type { Snapshotter } from "./snapshotter.actor";
 
 export const defaultInstallerLimits = {
   /** The pause between two slices of loading, which leaves CPU to other processes. */

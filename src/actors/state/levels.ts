@@ -15,7 +15,7 @@ import { restoredRevision } from "../../store/directory/restore";
 import type { KvReader } from "../../store/kv/kv-reader";
 import type { Identity } from "../../store/ports";
 import { every, type Interval, type Module } from "../raft/module";
-import type { RaftHost } from "../raft/raft-host";
+import type { RaftHost } from "../raft/raft.actor";
 import type { Clock } from "../runtime/clock";
 import type { Logger } from "../runtime/logger";
 

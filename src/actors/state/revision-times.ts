@@ -11,7 +11,7 @@ import type { RevisionSpan, RevisionTimesFile } from "../../store/directory/revi
 import type { KvReader } from "../../store/kv/kv-reader";
 import type { ClusterTime } from "../raft/cluster-time";
 import { every, type Interval, type Module } from "../raft/module";
-import type { RaftHost } from "../raft/raft-host";
+import type { RaftHost } from "../raft/raft.actor";
 import type { Clock } from "../runtime/clock";
 import type { Logger } from "../runtime/logger";
 

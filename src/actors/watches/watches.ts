@@ -10,7 +10,7 @@ import type { Watch, WatchMessage, WatchRequest, WatchSink } from "../../model/w
 import type { KvReader } from "../../store/kv/kv-reader";
 import type { ReplicationLag } from "../health/replication-lag";
 import { every, type Interval, type Module } from "../raft/module";
-import type { RaftHost } from "../raft/raft-host";
+import type { RaftHost } from "../raft/raft.actor";
 import { Budget, type Hold } from "../requests/budget";
 import type { Clock } from "../runtime/clock";
 import { findMatches, LargeRevisions } from "./large-revisions";

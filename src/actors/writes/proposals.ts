@@ -26,7 +26,7 @@ import type { TxnRefusal } from "../../model/txn";
 import type { LogEntry, LogIndex, SnapshotInfo, Term } from "../../model/types";
 import { indexPlus, NO_ACCOUNT } from "../../model/types";
 import type { KvReader } from "../../store/kv/kv-reader";
-import type { RaftHost } from "../raft/raft-host";
+import type { RaftHost } from "../raft/raft.actor";
 import { Admission } from "../requests/admission";
 import { LeaderRequests } from "../requests/leader-requests";
 import type { Pending, QueuedRequest, QueueParts, Settle } from "../requests/request-queue";

@@ -16,7 +16,7 @@ import { fitsShare } from "../../model/shares";
 import type { LogIndex, Term } from "../../model/types";
 import type { KvReader } from "../../store/kv/kv-reader";
 import type { DiskMonitor } from "../health/disk-monitor";
-import type { RaftHost } from "../raft/raft-host";
+import type { RaftHost } from "../raft/raft.actor";
 import type { Reads } from "../requests/reads";
 import type { MemoryQuota } from "./memory-quota";
 import { SHARED_FROM } from "./quota-policy";

@@ -1,9 +1,9 @@
 /** The REST API. It translates HTTP requests into calls of the service, and the results back. */
 
 import { Elysia } from "elysia";
-import type { NodeMonitor } from "../../actors/observe/node-monitor";
 import type { RequestError } from "../../model/errors";
 import type { Address } from "../../model/types";
+import type { NodeMonitor } from "../../observe/node-monitor";
 import type { Credentials, Service } from "../service/service";
 import { accessRoutes } from "./accounts/routes";
 import { batchRoutes } from "./batch/routes";

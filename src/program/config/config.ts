@@ -1,12 +1,12 @@
 /** Parses a node's flags and environment variables into a frozen `Config`. */
 
-import { LOG_FORMATS, type LogFormat } from "../../actors/observe/log-lines";
-import type { Setting } from "../../actors/observe/node-monitor";
 import type { AllowedOrigins } from "../../api/rest/http/origins";
 import { formatAddress, type HostAndPort, parseHostAndPort } from "../../base/addresses";
 import { expandBarePortUrl } from "../../base/bare-port";
 import type { Naming } from "../../model/enrollment";
 import type { Address, Member, NodeId } from "../../model/types";
+import { LOG_FORMATS, type LogFormat } from "../../observe/log-lines";
+import type { Setting } from "../../observe/node-monitor";
 import { BACKUP_FLAGS, type BackupConfig, readBackups } from "./backup-config";
 import {
   addEnvironment,

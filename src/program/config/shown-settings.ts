@@ -1,5 +1,5 @@
 /** Lists a node's flags for `GET /v1/inspect/settings`, without their secrets. */
-import type { Setting } from "../../actors/observe/node-monitor";
+import type { Setting } from "../../observe/node-monitor";
 import type { Flag } from "./flags";
 
 /** This includes the flags that name a file, in case one is given the secret itself. */

@@ -1,8 +1,6 @@
 /** Starts the client-facing servers: the HTTP API and, if enabled, the etcd API. */
 
 import type { NodeHandle } from "../../actors/node-handle";
-import type { NodeMonitor } from "../../actors/observe/node-monitor";
-import { describeExposure, type Reachability } from "../../actors/observe/why/exposure";
 import type { Logger } from "../../actors/runtime/logger";
 import { CallMetrics } from "../../api/etcd/call-metrics";
 import { Gateway } from "../../api/etcd/gateway";
@@ -23,6 +21,8 @@ import { OPERATOR } from "../../model/access";
 import { type Outcome, RequestError } from "../../model/errors";
 import { STARTUP } from "../../model/shares";
 import type { Address, NodeId } from "../../model/types";
+import type { NodeMonitor } from "../../observe/node-monitor";
+import { describeExposure, type Reachability } from "../../observe/why/exposure";
 import { bunClock } from "../../platform/clock";
 import { detectMemoryLimit } from "../../platform/memory";
 import type { CertificateFiles } from "../../platform/net/certificate-files";

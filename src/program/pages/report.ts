@@ -1,6 +1,9 @@
 /** The parts of `balsa report` that need the node's code: its file formats and its statecharts. */
 import { closeSync, constants, openSync, readdirSync } from "node:fs";
 import { join } from "node:path";
+import type { ChartAnswer, Transition } from "../../client/index";
+import { charts } from "../../machines/chart/charts";
+import { defineChart } from "../../machines/chart/definition";
 import {
   JOURNAL_SEGMENT_BYTES_MAX,
   joinSegments,
@@ -8,11 +11,8 @@ import {
   readSegment,
   type Segment,
   segmentNames,
-} from "../../actors/observe/journal-files";
-import { transitionJson } from "../../actors/observe/transitions";
-import type { ChartAnswer, Transition } from "../../client/index";
-import { charts } from "../../machines/chart/charts";
-import { defineChart } from "../../machines/chart/definition";
+} from "../../observe/journal-files";
+import { transitionJson } from "../../observe/transitions";
 import { backupFile } from "../../platform/files";
 import { decodeIdentityFile, IDENTITY_FILE } from "../../store/directory/identity";
 import type { DirectoryReading } from "../../ui/report/collect/collect";

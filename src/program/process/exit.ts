@@ -1,10 +1,10 @@
 /** Exits after a startup or fatal error, with a one-line message and an exit code. */
 
-import { type LogLinesOptions, logLines } from "../../actors/observe/log-lines";
 import type { Logger, LogLevel } from "../../actors/runtime/logger";
 import { AssertionError } from "../../base/assert";
 import { escapeControls } from "../../base/control-characters";
 import { FatalError, StartupError } from "../../model/errors";
+import { type LogLinesOptions, logLines } from "../../observe/log-lines";
 import { bunClock } from "../../platform/clock";
 import { logStreamTo } from "./log-stream";
 

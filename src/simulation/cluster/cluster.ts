@@ -5,7 +5,7 @@
 
 import { defaultLimits } from "../../actors/limits";
 import { defaultHistory } from "../../actors/retention/history-compactor";
-import type { SnapshotSettings } from "../../actors/snapshots/snapshotter";
+import type { SnapshotSettings } from "../../actors/snapshots/snapshotter.actor";
 import { assert } from "../../base/assert";
 import type { RaftContext, RaftTiming } from "../../machines/raft/types";
 import {

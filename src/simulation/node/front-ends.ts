@@ -1,11 +1,11 @@
 /** The production service, HTTP routes and etcd calls on a simulated node. */
 
-import { NodeMonitor } from "../../actors/observe/node-monitor";
 import { Gateway } from "../../api/etcd/gateway";
 import { etcdCalls } from "../../api/etcd/service";
 import { type Api, createApi } from "../../api/rest/app";
 import type { Audit } from "../../api/service/service";
 import { assert } from "../../base/assert";
+import { NodeMonitor } from "../../observe/node-monitor";
 import type { SimulatedNode } from "./node";
 
 export interface FrontEndOptions {

@@ -9,12 +9,11 @@ import type { NodeLimits } from "../../actors/limits";
 import type { LinkLimits } from "../../actors/links/link-environment";
 import type { Transport } from "../../actors/links/transport";
 import type { NodeActor } from "../../actors/node.actor";
-import { RequestMetrics } from "../../actors/observe/requests";
 import type { HistorySettings } from "../../actors/retention/history-compactor";
 import type { Clock } from "../../actors/runtime/clock";
 import type { LogFacts, Logger, LogLevel } from "../../actors/runtime/logger";
 import type { MachineWatch } from "../../actors/runtime/machine-watch";
-import type { SnapshotSettings } from "../../actors/snapshots/snapshotter";
+import type { SnapshotSettings } from "../../actors/snapshots/snapshotter.actor";
 import type { Service } from "../../api/service/service";
 import type {
   NodeEnvironment,
@@ -41,6 +40,7 @@ import {
   type NodeId,
   startId,
 } from "../../model/types";
+import { RequestMetrics } from "../../observe/requests";
 import { IDENTITY_FILE } from "../../store/directory/identity";
 import type { OpenedStore } from "../../store/directory/open-store";
 import type { IdempotencyLimits } from "../../store/kv/idempotency";

@@ -1,9 +1,9 @@
 /** The check for rival clusters, with scripted replies from the listed peer. */
 import { expect, test } from "bun:test";
 import { RivalCheck } from "../../../src/actors/enrollment/rival-check";
+import { followerContext } from "../../observe/static-diagnostics";
 import { FakeClock } from "../../support/fake-clock";
 import { recordingLogger } from "../../support/recording-logger";
-import { followerContext } from "../observe/static-diagnostics";
 
 const [A, B] = ["a", "b"].map((name) => ({ name, address: `${name}:1` }));
 const CHECK_MS = 2_000;

@@ -1,7 +1,7 @@
 /** When the snapshotter starts, how fast it writes, and what it waits for. */
 import { expect, test } from "bun:test";
 import { defaultLimits } from "../../../src/actors/limits";
-import { Snapshotter } from "../../../src/actors/snapshots/snapshotter";
+import { Snapshotter } from "../../../src/actors/snapshots/snapshotter.actor";
 import {
   SLICE_PAUSE_MS,
   SLICES_PER_TURN_MAX,

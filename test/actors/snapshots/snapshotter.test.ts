@@ -1,7 +1,7 @@
 import { describe, expect, test } from "bun:test";
 import { defaultLimits } from "../../../src/actors/limits";
 import { bytesAfterSnapshot } from "../../../src/actors/raft/raft-input";
-import { Snapshotter } from "../../../src/actors/snapshots/snapshotter";
+import { Snapshotter } from "../../../src/actors/snapshots/snapshotter.actor";
 import { TURN_MS_MAX } from "../../../src/actors/snapshots/writing-pace";
 import { dueIndexAfter, entriesBetween } from "../../../src/machines/snapshots/snapshotter-setup";
 import { logIndex, type SnapshotInfo, term } from "../../../src/model/types";

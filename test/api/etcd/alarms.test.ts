@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import { handleProbe } from "../../../src/api/etcd/probes";
 import { ALARMS_MAX } from "../../../src/model/alarm";
 import { setTxn } from "../../../src/model/single-key";
-import { healthyDiagnostics, stubMonitor } from "../../actors/observe/static-diagnostics";
+import { healthyDiagnostics, stubMonitor } from "../../observe/static-diagnostics";
 import { bytes, testEtcd } from "./test-calls";
 
 const ALARM = "/etcdserverpb.Maintenance/Alarm";

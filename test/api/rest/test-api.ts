@@ -2,7 +2,6 @@
 
 import { expect } from "bun:test";
 import { Value } from "@sinclair/typebox/value";
-import type { NodeMonitor } from "../../../src/actors/observe/node-monitor";
 import { createApi } from "../../../src/api/rest/app";
 import type { CertificateName, RemoteAddress } from "../../../src/api/rest/http/credentials";
 import type { AllowedOrigins } from "../../../src/api/rest/http/origins";
@@ -10,10 +9,11 @@ import { TxnAnswer } from "../../../src/api/rest/keys/txn-schemas";
 import { Problem } from "../../../src/api/rest/schemas";
 import { type Audit, Service } from "../../../src/api/service/service";
 import type { RequestLimits } from "../../../src/model/request-limits";
+import type { NodeMonitor } from "../../../src/observe/node-monitor";
 import { bunClock } from "../../../src/platform/clock";
 import { createCryptography } from "../../../src/platform/cryptography";
 import { staticFiles } from "../../../src/program/pages/static-files";
-import { stubMonitor } from "../../actors/observe/static-diagnostics";
+import { stubMonitor } from "../../observe/static-diagnostics";
 import { type TestNode, type TestNodeOptions, testNode } from "./test-node";
 
 export interface TestRequest {

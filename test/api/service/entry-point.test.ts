@@ -1,10 +1,10 @@
 /** The steps that the service runs once per call: validation, authentication and counting. */
 import { expect, test } from "bun:test";
-import { renderMetrics } from "../../../src/actors/observe/metric-text";
 import { etcdCalls } from "../../../src/api/etcd/service";
 import { SESSION_TTL_MS } from "../../../src/api/service/auth/sessions";
 import { LEASE_TTL_MS_MAX } from "../../../src/model/limits";
 import { setTxn } from "../../../src/model/single-key";
+import { renderMetrics } from "../../../src/observe/metric-text";
 import { bunClock } from "../../../src/platform/clock";
 import { until } from "../../support/until";
 import { bytes, complete, contextOf, textOf } from "../etcd/test-calls";

@@ -1,6 +1,7 @@
 /** The service on a simulated node, and the requests that its tests share. */
-import { RequestMetrics } from "../../../src/actors/observe/requests";
+
 import { Service } from "../../../src/api/service/service";
+import { RequestMetrics } from "../../../src/observe/requests";
 import { bunClock } from "../../../src/platform/clock";
 import { createCryptography } from "../../../src/platform/cryptography";
 import { testNode } from "../rest/test-node";

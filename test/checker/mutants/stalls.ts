@@ -1,6 +1,6 @@
 /** Faults under which heartbeats succeed and nothing commits, and bugs in the reaction to them. */
 import { ProgressMonitor } from "../../../src/actors/health/progress-monitor";
-import { RaftHost } from "../../../src/actors/raft/raft-host";
+import { RaftHost } from "../../../src/actors/raft/raft.actor";
 import type { SimulatedNode } from "../../../src/simulation/node/node";
 import { inspect } from "../../support/inspect";
 import { STALLS } from "../check-names";

@@ -1,6 +1,6 @@
 /** Stored text must not control the terminal. */
 import { expect, test } from "bun:test";
-import { logLines } from "../../../src/actors/observe/log-lines";
+import { logLines } from "../../../src/observe/log-lines";
 import { TestCli } from "./command-line";
 
 const HOSTILE = "a\u001b[2J\u001b[31m\u001b]0;title\u0007\u009b1m\u007f\r\u202e\u2066\u200fz";

@@ -1,7 +1,7 @@
 /** A preload script that makes an assertion fail in every request for a node's diagnostics. */
 
-import { NodeMonitor } from "../../../src/actors/observe/node-monitor";
 import { assert } from "../../../src/base/assert";
+import { NodeMonitor } from "../../../src/observe/node-monitor";
 
 NodeMonitor.prototype.why = () => {
   assert(false, "told to fail");

@@ -3,9 +3,9 @@
  * and prints the share of incidents whose cause is named.
  */
 import { afterAll, expect, test } from "bun:test";
-import { Conditions } from "../../../src/actors/observe/conditions";
-import { Journal } from "../../../src/actors/observe/journal";
-import { Recorder } from "../../../src/actors/observe/recorder";
+import { Conditions } from "../../../src/observe/conditions";
+import { Journal } from "../../../src/observe/journal";
+import { Recorder } from "../../../src/observe/recorder";
 import { replace } from "../../checker/mutants/mutant";
 import { playIncidents } from "../../ui/report/seeded-incidents";
 

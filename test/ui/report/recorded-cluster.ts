@@ -1,14 +1,14 @@
 /** A simulated cluster under a steady writer, whose records can be collected as a report's data. */
 import { drainMicrotasks } from "bun:jsc";
+import type { Transition } from "../../../src/client/index";
 import {
   joinSegments,
   LATEST_FILE,
   readSegment,
   segmentNames,
-} from "../../../src/actors/observe/journal-files";
-import { NodeMonitor } from "../../../src/actors/observe/node-monitor";
-import { transitionJson } from "../../../src/actors/observe/transitions";
-import type { Transition } from "../../../src/client/index";
+} from "../../../src/observe/journal-files";
+import { NodeMonitor } from "../../../src/observe/node-monitor";
+import { transitionJson } from "../../../src/observe/transitions";
 import { type Simulation, type SimulationOptions, simulate } from "../../../src/simulation";
 import type { SimulatedNode } from "../../../src/simulation/node/node";
 import { alignJournals } from "../../../src/ui/report/collect/journal-clocks";

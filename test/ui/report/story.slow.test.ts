@@ -1,7 +1,7 @@
 /** The story of a report, compared with the faults that were injected into a simulated cluster. */
 import { expect, test } from "bun:test";
-import { FLAP_BURST } from "../../../src/actors/observe/flap-damper";
 import type { LoadAnswer } from "../../../src/client/index";
+import { FLAP_BURST } from "../../../src/observe/flap-damper";
 import { type Story, writeStory } from "../../../src/ui/report/story/story";
 import { RecordedCluster } from "./recorded-cluster";
 import { expectOutageInBounds } from "./story-checker";

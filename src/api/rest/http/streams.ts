@@ -1,12 +1,12 @@
 /** Streaming response bodies: large responses in chunks, and server-sent events. */
 
-import type { Subscription, WatcherMessage } from "../../../actors/observe/watchers";
 import type { Clock } from "../../../actors/runtime/clock";
 import { utf8Bytes } from "../../../base/bytes";
 import { BodyWriter } from "../../../base/streams";
 import { nextTurn } from "../../../base/turns";
 import { CHUNK_LENGTH } from "../../../model/limits";
 import type { Abort, Release } from "../../../model/shares";
+import type { Subscription, WatcherMessage } from "../../../observe/watchers";
 import { endEventText, eventText, HEARTBEAT } from "./server-events";
 
 export { nextTurn };

@@ -1,8 +1,8 @@
 /** The metrics of the REST API itself: responses by route and status, and its certificates. */
 
-import { RequestSeries, seriesMetrics } from "../../../actors/observe/request-series";
 import type { CertificateStatus } from "../../../base/certificates";
 import type { Metric } from "../../../base/metric";
+import { RequestSeries, seriesMetrics } from "../../../observe/request-series";
 
 /** Other methods are counted together, because clients may invent any number of them. */
 const METHODS = new Set(["GET", "HEAD", "POST", "PUT", "DELETE", "OPTIONS", "PATCH"]);

@@ -1,13 +1,13 @@
 /** Routes that expose a node's state machines, load and diagnostics. */
 
 import { Elysia } from "elysia";
-import { chartNames, type NodeMonitor } from "../../../actors/observe/node-monitor";
-import type { Subscription } from "../../../actors/observe/watchers";
-import { withMemoryHolders } from "../../../actors/observe/why/memory-holders";
 import { invalidRequest } from "../../../model/errors";
 import { TRANSITIONS_ITEMS_DEFAULT } from "../../../model/limits";
 import type { Abort } from "../../../model/shares";
 import type { ShownBudget } from "../../../model/usage";
+import { chartNames, type NodeMonitor } from "../../../observe/node-monitor";
+import type { Subscription } from "../../../observe/watchers";
+import { withMemoryHolders } from "../../../observe/why/memory-holders";
 import type { Credentials, Service } from "../../service/service";
 import type { Replies } from "../http/replies";
 import { callOptions, requestState, wantsType } from "../http/requests";

@@ -3,10 +3,10 @@
  * rights. Monitors poll `why`, so each account's scan is reused for a multiple of its duration.
  */
 
-import { describeMemoryHolders } from "../../../actors/observe/why/memory-holders";
 import { deferred } from "../../../base/deferred";
 import type { AccountId, Key, LogIndex } from "../../../model/types";
 import { NO_ACCOUNT } from "../../../model/types";
+import { describeMemoryHolders } from "../../../observe/why/memory-holders";
 import type { Credentials, Service } from "../../service/service";
 import { callOptions } from "../http/requests";
 

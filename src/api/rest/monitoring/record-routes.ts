@@ -1,6 +1,6 @@
 /** Routes that supply an incident report. A node serves them from memory, without a quorum. */
 import { Elysia } from "elysia";
-import type { NodeMonitor } from "../../../actors/observe/node-monitor";
+import type { NodeMonitor } from "../../../observe/node-monitor";
 import type { Service } from "../../service/service";
 import type { Replies } from "../http/replies";
 import { callOptions, requestState } from "../http/requests";

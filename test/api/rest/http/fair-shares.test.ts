@@ -4,7 +4,7 @@ import { describe, expect, test } from "bun:test";
 import { STALL_MS } from "../../../../src/actors/requests/budget";
 import type { AuditRecord } from "../../../../src/api/service/service";
 import { INSPECTION_STREAMS_MAX } from "../../../../src/model/limits";
-import { healthyDiagnostics, stubMonitor } from "../../../actors/observe/static-diagnostics";
+import { healthyDiagnostics, stubMonitor } from "../../../observe/static-diagnostics";
 import { until } from "../../../support/until";
 import { type TestApiOptions, testApi } from "../test-api";
 

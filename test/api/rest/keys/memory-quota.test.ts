@@ -1,7 +1,7 @@
 /** How the front ends report the memory quota. */
 import { expect, test } from "bun:test";
 import { RENAME_GROWTH_BYTES_MAX, WORKER_VALUE_BYTES_MAX } from "../../../../src/store/kv/draining";
-import { healthyDiagnostics, stubMonitor } from "../../../actors/observe/static-diagnostics";
+import { healthyDiagnostics, stubMonitor } from "../../../observe/static-diagnostics";
 import { TestCli } from "../../../program/cli/command-line";
 import { testEtcd } from "../../etcd/test-calls";
 import { testApi, transact } from "../test-api";

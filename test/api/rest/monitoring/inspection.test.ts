@@ -3,7 +3,6 @@ import { describe, expect, test } from "bun:test";
 import type { TSchema } from "@sinclair/typebox";
 import { Value } from "@sinclair/typebox/value";
 import { createActor } from "xstate";
-import { TRANSITIONS_MAX } from "../../../../src/actors/observe/transitions";
 import {
   ChartAnswer,
   InspectAnswer,
@@ -16,6 +15,7 @@ import {
   defaultAcceptanceTimings,
 } from "../../../../src/machines/links/acceptance.machine";
 import { nodeId } from "../../../../src/model/types";
+import { TRANSITIONS_MAX } from "../../../../src/observe/transitions";
 import { invalidRequest, testApi } from "../test-api";
 
 const faultsIn = (schema: TSchema, json: unknown) =>

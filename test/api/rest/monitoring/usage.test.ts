@@ -8,7 +8,7 @@ import {
 import { BudgetsAnswer, UsageAnswer } from "../../../../src/api/rest/monitoring/usage-schemas";
 import { timedOut } from "../../../../src/model/errors";
 import { USAGE_ITEMS_MAX, USAGE_WRITERS_SHOWN } from "../../../../src/model/limits";
-import { healthyDiagnostics, stubMonitor } from "../../../actors/observe/static-diagnostics";
+import { healthyDiagnostics, stubMonitor } from "../../../observe/static-diagnostics";
 import { guardedApi } from "../accounts/accounts";
 import { testApi } from "../test-api";
 

@@ -1,7 +1,7 @@
 /** Resuming, limiting and closing streams of server-sent events. */
 import { describe, expect, test } from "bun:test";
-import { FRAME_MS, FRAMES_MISSED_MAX } from "../../../../src/actors/observe/live";
 import { INSPECTION_STREAMS_MAX } from "../../../../src/model/limits";
+import { FRAME_MS, FRAMES_MISSED_MAX } from "../../../../src/observe/live";
 import { testApi } from "../test-api";
 
 const EVENT_STREAM = "text/event-stream";

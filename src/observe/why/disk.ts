@@ -1,0 +1,46 @@
+/** Explains whether this node's disk has space and keeps up. */
+
+import {
+  DISK_FULL,
+  DISK_ON_RESERVE,
+  duration,
+  slowDiskMessage,
+} from "../../actors/runtime/phrases";
+import { successorsWithFreeSpace } from "../../machines/raft/full-disks";
+import type { DiskState } from "../../model/conditions";
+import type { HealthCheck, ProgressInputs } from "./evidence";
+import { INDEX_STALL_MS_MIN } from "./writes";
+
+export function explainDisk(evidence: ProgressInputs): HealthCheck {
+  const { disk } = evidence.diagnostics;
+  const { says, state } = diagnoseDisk(evidence);
+  const numbers = { last_log_index: disk.lastIndex, durable_index: disk.durableIndex };
+  return { about: "disk", ok: state === "ok", says, numbers };
+}
+
+/** How long a write has been waiting for the disk. */
+export const diskStallMs = ({ diagnostics, stalledForMs }: ProgressInputs): number =>
+  Math.max(stalledForMs("durable"), diagnostics.disk.pendingSyncMs);
+
+/** Returns the most severe condition of the disk. */
+export function diagnoseDisk(evidence: ProgressInputs): { state: DiskState; says: string } {
+  const { disk } = evidence.diagnostics;
+  const leadershipNote = explainRetainedLeadership(evidence);
+  if (disk.isFull) return { state: "full", says: DISK_FULL + leadershipNote };
+  if (!disk.hasFreeSpace) return { state: "reserve", says: DISK_ON_RESERVE + leadershipNote };
+  const stalledMs = diskStallMs(evidence);
+  if (stalledMs >= INDEX_STALL_MS_MIN) {
+    const says = `the disk of this node has not completed a write for ${duration(stalledMs)}`;
+    return { state: "stalled", says };
+  }
+  if (disk.slowSyncMs !== null) return { state: "slow", says: slowDiskMessage(disk.slowSyncMs) };
+  return { state: "ok", says: "the disk has free space and is responsive" };
+}
+
+/** Explains why a leader with a full disk has not transferred leadership. */
+function explainRetainedLeadership({ diagnostics, state }: ProgressInputs): string {
+  if (state !== "leader.serving" || diagnostics.disk.hasFreeSpace) return "";
+  return successorsWithFreeSpace(diagnostics.context).length > 0
+    ? "; it will soon transfer leadership"
+    : "; it remains the leader because no voter with free space could replace it";
+}
