@@ -21,14 +21,21 @@ function createManifest(): object {
     name: NAME,
     version,
     description: "The client of Balsa, a distributed key-value store.",
-    ...{ license, keywords, engines, type: "module", main: "./index.cjs", types: "./index.d.cts" },
+    license,
+    keywords,
+    engines,
+    type: "module",
+    main: "./index.cjs",
+    types: "./index.d.cts",
     // TypeScript ignores `exports` with `moduleResolution: "node10"`.
     typesVersions: { "*": Object.fromEntries(DRIVERS.map((name) => [name, [`./${name}.d.cts`]])) },
     exports: {
       ".": conditions("index"),
       ...Object.fromEntries(DRIVERS.map((name) => [`./${name}`, conditions(name)])),
     },
-    ...{ peerDependencies, peerDependenciesMeta, publishConfig: { access: "public" } },
+    peerDependencies,
+    peerDependenciesMeta,
+    publishConfig: { access: "public" },
   };
 }
 

@@ -73,8 +73,14 @@ const readDeclarations = (file: string): string =>
 function declareSources(root: string, entries: readonly string[], outDir: string): void {
   const config = join(outDir, "tsconfig.json");
   const compilerOptions = {
-    ...{ noEmit: false, declaration: true, emitDeclarationOnly: true, stripInternal: true },
-    ...{ allowImportingTsExtensions: false, noCheck: true, outDir, rootDir: root },
+    noEmit: false,
+    declaration: true,
+    emitDeclarationOnly: true,
+    stripInternal: true,
+    allowImportingTsExtensions: false,
+    noCheck: true,
+    outDir,
+    rootDir: root,
     typeRoots: [join(root, "node_modules")],
   };
   const files = entries.map((entry) => join(root, `${entry}.ts`));

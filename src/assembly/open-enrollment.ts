@@ -35,7 +35,12 @@ export function openEnrollment(
   const { backups, clusterToken, naming, settings, timing, token } = setup;
   const limits = linkLimitsFor(timing.electionTimeoutMs);
   const enrollment: Enrollment = new Enrollment({
-    ...{ ...environment, backups, clusterToken, naming, settings, token },
+    ...environment,
+    backups,
+    clusterToken,
+    naming,
+    settings,
+    token,
     listen: firstPeerPort(setup, naming.address).listen ?? naming.address,
     links: { clock, limits, network, scheduleFlush, seed: naming.name, watch: null },
     startNode: (nodeId, admission) => {

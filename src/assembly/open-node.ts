@@ -71,7 +71,9 @@ export function openNode<Observer extends NodeObserver>(
     },
     openService(hooks, handle = node.handle) {
       service = new Service(handle, {
-        ...{ ...hooks, clock, cryptography },
+        ...hooks,
+        clock,
+        cryptography,
         ...(setup.requestLimits && { limits: setup.requestLimits }),
         onFailedSignIns: (facts) => logger("warn", "sign-in failed", facts),
       });
@@ -141,8 +143,18 @@ function buildNode<Observer extends NodeObserver>(
   const announced =
     naming?.address ?? setup.advertisedAddress ?? announcedAddress(listen, identity);
   const node: NodeActor = new NodeActor({
-    ...{ identity, projection, recovered, snapshots, clock, logger },
-    ...{ backups, clusterToken, compaction, limits, naming, timing },
+    identity,
+    projection,
+    recovered,
+    snapshots,
+    clock,
+    logger,
+    backups,
+    clusterToken,
+    compaction,
+    limits,
+    naming,
+    timing,
     ...watching,
     ...(history && { history }),
     ...(machine && { machine }),

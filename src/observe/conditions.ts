@@ -125,7 +125,10 @@ export class Conditions {
       this.#idsByName.set(name, id);
       if (oldId === id) continue;
       this.record({
-        ...{ machine: `member/${id}`, from: null, event: "replaced", to: "member" },
+        machine: `member/${id}`,
+        from: null,
+        event: "replaced",
+        to: "member",
         index: context.configurations.at(-1)?.index ?? null,
         cause: { kind: "replaced", node: oldId },
         reason:

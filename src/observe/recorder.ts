@@ -249,9 +249,15 @@ export class Recorder implements MachineWatch {
     const { clock, node, recent } = this.#options;
     return {
       seq: recent.lastSeq + 1,
-      ...{ node, machine, from, event, to },
+      node,
+      machine,
+      from,
+      event,
+      to,
       term: this.#term,
-      ...{ index, cause, reason },
+      index,
+      cause,
+      reason,
       monotonicMs: Math.round(clock.nowMs()),
       wallMs: clock.wallMs(),
     };

@@ -94,7 +94,12 @@ export function nodeDuplex(agentOptions: object): DuplexTransport["open"] {
   return (url, headers, listener) => {
     const [{ host, module, port, unpooled: agent }, path] = locate(url);
     const outgoing = module.request({
-      ...{ agent, host, method: "POST", path, port, timeout: DUPLEX_IDLE_MS },
+      agent,
+      host,
+      method: "POST",
+      path,
+      port,
+      timeout: DUPLEX_IDLE_MS,
       // A proxy that compresses the response would hold lines back.
       headers: { ...DEFAULT_HEADERS, "accept-encoding": "identity", ...headers },
     });

@@ -113,7 +113,12 @@ class SharedStreams {
     exchange.isSent = true;
     return new Promise((resolve, reject) => {
       const subscription = new Subscription({
-        ...{ bytes, endpoint, reject, resolve, timeout, topic },
+        bytes,
+        endpoint,
+        reject,
+        resolve,
+        timeout,
+        topic,
         enqueue: (one) => this.enqueue(one),
         onEnded: (one) => {
           this.waiting.delete(one);

@@ -133,7 +133,12 @@ function machineConfig({ chart, states, transitions }: ChartAnswer): object {
     }
     const children = states.filter(({ parent }) => parent === id);
     return {
-      ...{ type, entry, exit, on, after, always: candidates("") },
+      type,
+      entry,
+      exit,
+      on,
+      after,
+      always: candidates(""),
       initial: children.find((child) => child.id === initial)?.key,
       states: Object.fromEntries(children.map((child) => [child.key, stateConfig(child)])),
     };

@@ -252,14 +252,21 @@ function createEnvironment(
   const tcp = tcpNetwork(certificates.peer, config);
   const network = wrapNetwork?.(tcp) ?? tcp;
   return {
-    ...{ clock, files, logger, onFatal, onRemoved },
+    clock,
+    files,
+    logger,
+    onFatal,
+    onRemoved,
     cryptography: createCryptography(),
     // Flushes before the event loop polls its sockets, where many client requests may be waiting.
     createLinks: (options) =>
       new PeerLinks({ ...options, network, clock: bunClock, scheduleFlush: queueMicrotask }),
     createObserver: (input) =>
       new NodeMonitor({
-        ...{ ...input, clock, files, logger },
+        ...input,
+        clock,
+        files,
+        logger,
         program: { version: VERSION, settings: config.settings },
         reach: clientReachability(config),
         certificates: Object.values(certificates).filter((one) => one !== null),

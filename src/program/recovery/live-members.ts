@@ -127,8 +127,12 @@ function query(
       onClose: (reason) => handlers.onClose(reason),
     });
   const links = {
-    ...{ clock: bunClock, limits: defaultLinkLimits, network: { ...sockets, dial } },
-    ...{ scheduleFlush: queueMicrotask, seed: from.name, watch: null },
+    clock: bunClock,
+    limits: defaultLinkLimits,
+    network: { ...sockets, dial },
+    scheduleFlush: queueMicrotask,
+    seed: from.name,
+    watch: null,
   };
   const request = { to, inquiry: { kind: "state", ...from }, timeoutMs: TIMEOUT_MS } as const;
   return new Promise((resolve) => inquire(links, request, (reply) => resolve({ isOpen, reply })));

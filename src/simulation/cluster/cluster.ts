@@ -119,7 +119,11 @@ export class SimulatedCluster {
     const { clock, network, recipe: options } = this;
     const appliedChain = (index: LogIndex) => (index === 0 ? 0 : this.#appliedChains[index - 1]);
     this.#parts = {
-      ...{ appliedChain, clock, network, options, random },
+      appliedChain,
+      clock,
+      network,
+      options,
+      random,
       observers: this.#observers,
       isNamed: named,
       allNodes: () => this.#nodes,

@@ -72,7 +72,9 @@ export function openSimulatedEnrollment(
     defer: (callback) => current.clock.defer(callback),
   };
   return openEnrollment(setup, {
-    ...{ clock, diskSeed, logger },
+    clock,
+    diskSeed,
+    logger,
     files: disk.mount(clock),
     network: {
       dial: (address, handlers) => current.sockets.dial(address, handlers),

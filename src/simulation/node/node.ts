@@ -350,7 +350,13 @@ export class SimulatedNode {
     }
     options.changeActor?.(actor, projection);
     this.#running = {
-      ...{ actor, identity, log, openService, projection, recovered, snapshots },
+      actor,
+      identity,
+      log,
+      openService,
+      projection,
+      recovered,
+      snapshots,
       clock: ownClock,
       cryptography: environment.cryptography,
     };

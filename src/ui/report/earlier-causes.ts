@@ -6,8 +6,15 @@ import type { Transition } from "../../client/index";
 import type { TransitionCause } from "../../model/causes";
 
 const UNITS: Readonly<Record<string, number>> = {
-  ...{ ms: 1, s: 1_000, min: 60_000, h: 3_600_000 },
-  ...{ bytes: 1, KiB: 2 ** 10, MiB: 2 ** 20, GiB: 2 ** 30, TiB: 2 ** 40 },
+  ms: 1,
+  s: 1_000,
+  min: 60_000,
+  h: 3_600_000,
+  bytes: 1,
+  KiB: 2 ** 10,
+  MiB: 2 ** 20,
+  GiB: 2 ** 30,
+  TiB: 2 ** 40,
 };
 
 /** Reads a duration or a size, such as "1.5 s" or "4 MiB". */
@@ -45,7 +52,8 @@ const RAFT: readonly Rule[] = [
   [
     /^transfers leadership to node (\d+)(: its own disk is full)?/,
     ([id, full]) => ({
-      ...{ kind: "transferring", node: Number(id) },
+      kind: "transferring",
+      node: Number(id),
       code: full ? "disk_full" : "requested",
     }),
   ],
@@ -53,8 +61,10 @@ const RAFT: readonly Rule[] = [
   [
     /^had contact with \d+ of (\d+) voters \((.*)\) within ([^,]*)/,
     ([count, list, time]) => ({
-      ...{ kind: "no_quorum", nodes: ids(list) },
-      ...{ voters: Number(count), ms: amount(time) },
+      kind: "no_quorum",
+      nodes: ids(list),
+      voters: Number(count),
+      ms: amount(time),
     }),
   ],
   [/^writes made no progress for (.*)/, ([time]) => ({ kind: "no_progress", ms: amount(time) })],
@@ -104,8 +114,10 @@ const RULES: Readonly<Record<string, readonly Rule[]>> = {
     [
       /voters: ([^;(]*)(?:; learners: ([^;(]*))?/,
       ([voters, learners]) => ({
-        ...{ kind: "members", names: {} },
-        ...{ nodes: ids(voters), learners: ids(learners) },
+        kind: "members",
+        names: {},
+        nodes: ids(voters),
+        learners: ids(learners),
       }),
     ],
   ],

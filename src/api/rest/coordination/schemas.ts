@@ -80,8 +80,11 @@ export const LeaseStatusResponse = named(
   {
     examples: [
       {
-        ...{ lease: "1204", ttl_ms: 30_000, expires_in_ms: 29_990 },
-        ...{ key_count: 1, keys: [{ key: "services/a" }] },
+        lease: "1204",
+        ttl_ms: 30_000,
+        expires_in_ms: 29_990,
+        key_count: 1,
+        keys: [{ key: "services/a" }],
       },
     ],
   },

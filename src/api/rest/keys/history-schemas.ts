@@ -52,8 +52,12 @@ export const HistoryAnswer = named(
         items: [
           { type: "delete", key: "name", mod_revision: 2, time: "2026-03-02T09:15:04Z" },
           {
-            ...{ type: "set", key: "name", value: "balsa" },
-            ...{ create_revision: 1, mod_revision: 1, version: 1 },
+            type: "set",
+            key: "name",
+            value: "balsa",
+            create_revision: 1,
+            mod_revision: 1,
+            version: 1,
           },
         ],
         next_before: null,

@@ -246,7 +246,9 @@ export const TxnAnswer = named(
       {
         succeeded: true,
         results: [{ key: "from", version: 2 }, { key: "to", version: 2 }, { item: null }],
-        ...{ revision: 3, term: 1, index: 4 },
+        revision: 3,
+        term: 1,
+        index: 4,
       },
     ],
   },

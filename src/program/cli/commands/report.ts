@@ -54,7 +54,10 @@ export function addReport(program: CommandUnknownOpts, run: Run, own: ReportProg
           import("../../../ui/report/story/story"),
         ]);
         const { data, errors } = await collect({
-          ...{ ...window, createClientFor, signal, wallMs },
+          ...window,
+          createClientFor,
+          signal,
+          wallMs,
           version: own.version,
           timeoutMs: context.timeoutMs ?? REQUEST_TIMEOUT_MS_DEFAULT,
           endpoints: offline ? [] : context.client.endpoints,

@@ -177,7 +177,10 @@ export function chartShapes(
     return {
       id: state.id,
       title: state.key,
-      ...{ x, y, width, height },
+      x,
+      y,
+      width,
+      height,
       isCompound: (node.children?.length ?? 0) > 0,
       isFinal: state.type === "final",
       isInitial: initial.has(state.id),

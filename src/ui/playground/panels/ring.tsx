@@ -163,7 +163,7 @@ function Message({ flight, from, isLost, to }: MessageProps) {
       {text === "" ? (
         <circle r={4} />
       ) : (
-        <rect x={-width / 2} y={-9} {...{ width }} height={18} rx={9} />
+        <rect x={-width / 2} y={-9} width={width} height={18} rx={9} />
       )}
       {text !== "" && <text y={4}>{text}</text>}
     </g>

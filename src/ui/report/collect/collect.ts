@@ -82,7 +82,8 @@ export async function collect(options: CollectOptions): Promise<Collected> {
     readings: ofCluster.filter(({ isMixed }) => !isMixed),
     directories: options.directories.filter((one) => !isForeign(one)),
     members: memberships.toSorted((a, b) => b.index - a.index)[0] ?? null,
-    ...{ failures, rejected },
+    failures,
+    rejected,
   };
   const found = findNodeIds(sources).map((id) => combineRecords(id, sources, ofCluster));
   const names = findNames(found);

@@ -112,7 +112,14 @@ export async function contactNode(
   ]);
   const id = first.time.node;
   return {
-    ...{ id, endpoint, client, status, members, settings, samples, omissions },
+    id,
+    endpoint,
+    client,
+    status,
+    members,
+    settings,
+    samples,
+    omissions,
     clusterId: status?.cluster_id ?? client.clusterId,
     isMixed: hasOtherNode(id, [...samples.map(({ time }) => time), settings]),
   };
@@ -134,7 +141,12 @@ export async function readRecords(contact: Contact, network: Network): Promise<N
   // The node may have restarted since its clock was measured.
   const machines = current ?? samples[0].time;
   return {
-    ...{ ...contact, machines, why, live, load, transitions },
+    ...contact,
+    machines,
+    why,
+    live,
+    load,
+    transitions,
     clock: { ...measureClock(...samples), anchor: machines },
     omissions: [...contact.omissions, ...requests.omissions],
     isMixed: contact.isMixed || hasOtherNode(id, [machines, why, live, load, transitions.at(-1)]),

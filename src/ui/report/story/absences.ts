@@ -149,7 +149,12 @@ function findEnd(node: number, run: Run, next: Run | undefined, seen: Sightings)
   const stopping = transitions.findLast((each) => causeOf(each, "stopping"));
   const code = causeOf(stopping, "stopping")?.code;
   const absence = (kind: Absence["kind"], start: Moment): Absence => ({
-    ...{ node, kind, start, fromMs: start.atMs, toMs, hasRestarted: Boolean(next?.start) },
+    node,
+    kind,
+    start,
+    fromMs: start.atMs,
+    toMs,
+    hasRestarted: Boolean(next?.start),
     ...(stopping && code && { intent: { code, atMs: stopping.wall_ms } }),
     ...(exit && { exit }),
   });
@@ -158,7 +163,8 @@ function findEnd(node: number, run: Run, next: Run | undefined, seen: Sightings)
     const earliestMs = stopping && code !== "shutdown" ? stopping.wall_ms : lastMs - CLOSE_MS_MAX;
     const latestMs = Math.min(lastMs + lateMs, goneMs, toMs);
     return absence(exit.event === "failed" ? "failed" : "shutdown", {
-      ...{ earliestMs, latestMs },
+      earliestMs,
+      latestMs,
       atMs: lastMs,
     });
   }

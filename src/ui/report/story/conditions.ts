@@ -72,13 +72,17 @@ export function findConditions(records: Records): readonly Fault[] {
       ? `the disk of ${records.nodes(nodes)} was ${state}`
       : `the disks of ${records.nodes(nodes)} were ${state}`;
   const flapping = (machine: string, subject: string): Condition => ({
-    ...{ kind: "unstable", machine, states: [FLAPPING] },
+    kind: "unstable",
+    machine,
+    states: [FLAPPING],
     title: (nodes) => `${subject} on ${records.nodes(nodes)} kept changing`,
     caveat: "a condition changed too often to be recorded, so outages in that time may be missing",
   });
   const conditions: readonly Condition[] = [
     {
-      ...{ kind: "slow_disk", machine: "disk", states: ["slow", "stalled"] },
+      kind: "slow_disk",
+      machine: "disk",
+      states: ["slow", "stalled"],
       title: (nodes, spans) => disks(nodes, slowestSyncMs(spans) > 0 ? "slow" : "stalled"),
       detail(nodes, spans) {
         const syncMs = slowestSyncMs(spans);
@@ -93,11 +97,15 @@ export function findConditions(records: Records): readonly Fault[] {
       },
     },
     {
-      ...{ kind: "disk_full", machine: "disk", states: ["reserve", "full"] },
+      kind: "disk_full",
+      machine: "disk",
+      states: ["reserve", "full"],
       title: (nodes) => disks(nodes, "full"),
     },
     {
-      ...{ kind: "overload", machine: "writes", states: ["queue_full"] },
+      kind: "overload",
+      machine: "writes",
+      states: ["queue_full"],
       title: (nodes) => `${records.nodes(nodes)} reached the limit of writes in progress`,
       detail: () => ", so further writes waited",
     },
@@ -125,7 +133,12 @@ export function rejectionOf({ before, blocked, fromMs, start, toMs }: Interrupti
       ? "; it began by rejecting writes that did not fit, so smaller ones may have succeeded"
       : "";
   return {
-    ...{ kind, nodes: [before.leader], title, start, fromMs, toMs },
+    kind,
+    nodes: [before.leader],
+    title,
+    start,
+    fromMs,
+    toMs,
     sentences: [
       `${title} ${formatMoment(start)}${describeUsage(first)}`,
       ...(isQuota

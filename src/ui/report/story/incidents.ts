@@ -86,7 +86,12 @@ function blame(records: Records, interruption: Interruption, faults: readonly Fa
   const hitsLeader = ({ kind, nodes }: Fault): boolean =>
     kind === "cut_off" ? nodes[0] === leader : nodes.includes(leader);
   const own = (kind: FaultKind, title: string): Fault => ({
-    ...{ kind, nodes: [leader], title, start, fromMs, toMs },
+    kind,
+    nodes: [leader],
+    title,
+    start,
+    fromMs,
+    toMs,
     sentences: [`${title} ${formatMoment(start)}`],
   });
   const rejection = rejectionOf(interruption);

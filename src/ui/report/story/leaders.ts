@@ -78,8 +78,16 @@ export function findTenures(records: Records, absences: readonly Absence[]): rea
     const stop = nth([{ ...noticed, earliestMs }, around(began.earliestMs)], 2);
     const start = nth([began, around(stop.latestMs)], 1);
     tenures.unshift({
-      ...{ term, leader, start, stop, resigned, followers, fromMs: start.atMs, toMs: stop.atMs },
-      ...{ won: own?.first ?? null, campaign: own ? campaignOf(own) : null },
+      term,
+      leader,
+      start,
+      stop,
+      resigned,
+      followers,
+      fromMs: start.atMs,
+      toMs: stop.atMs,
+      won: own?.first ?? null,
+      campaign: own ? campaignOf(own) : null,
     });
     const gapMs = causeOf(commit, "first_commit", "resumed")?.ms;
     lastCommitMs = commit && gapMs ? commit.wall_ms - gapMs : NEVER_MS;

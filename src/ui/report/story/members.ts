@@ -80,7 +80,10 @@ export function describeMembers(
     ...groupOverlapping(others, TOGETHER_MS_MAX).map((group): Fault => {
       const nodes = [...new Set(group.map(({ node }) => node))];
       return {
-        ...{ kind: "membership", nodes, ...cover(group), start: group[0].start },
+        kind: "membership",
+        nodes,
+        ...cover(group),
+        start: group[0].start,
         title: nodes.length === 1 ? describe(group[0]) : "the members changed",
         sentences: group.map((each) => `${describe(each)} at ${formatTime(each.atMs)}`),
       };
@@ -112,8 +115,11 @@ function describeReplacement(
   const isDamaged = admitted?.code === "damaged" || admitted?.code === "outdated";
   return {
     kind: isDamaged ? "damaged" : "disk_replaced",
-    ...{ nodes: [oldId ?? node, node], title, start: around(atMs) },
-    ...{ fromMs: atMs, toMs: votingMs ?? NEVER_MS },
+    nodes: [oldId ?? node, node],
+    title,
+    start: around(atMs),
+    fromMs: atMs,
+    toMs: votingMs ?? NEVER_MS,
     sentences: [`${title} at ${formatTime(atMs)}: its ID changed from ${oldId} to ${node}`],
     endings: [
       votingMs === undefined

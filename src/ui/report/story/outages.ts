@@ -69,8 +69,16 @@ export function findInterruptions(
 ): readonly Interruption[] {
   const found = tenures.flatMap((before, at): readonly Interruption[] => {
     const during = (start: Moment, end: Moment): Interruption => ({
-      ...{ start, end, fromMs: start.atMs, toMs: Math.max(start.atMs, end.atMs), before },
-      ...{ scope: "all", elected: [], blocked: null, unseen: [], missing: [] },
+      start,
+      end,
+      fromMs: start.atMs,
+      toMs: Math.max(start.atMs, end.atMs),
+      before,
+      scope: "all",
+      elected: [],
+      blocked: null,
+      unseen: [],
+      missing: [],
     });
     const pauses = findBlockingLosses(records, before, absences).map(({ kind, start, toMs }) => {
       const end = around(
@@ -211,7 +219,10 @@ function merge(group: readonly [Interruption, ...Interruption[]]): Interruption 
     group.length,
   );
   return {
-    ...{ ...group[0], start, end, toMs: Math.max(start.atMs, end.atMs) },
+    ...group[0],
+    start,
+    end,
+    toMs: Math.max(start.atMs, end.atMs),
     elected: group.flatMap(({ elected }) => elected),
     missing: group.flatMap(({ missing }) => missing),
     unseen: [...new Set(group.flatMap(({ unseen }) => unseen))],

@@ -142,7 +142,10 @@ function describeBreaks(breaks: readonly Break[], contacts: Contacts): readonly 
   const [longest] = isolations.toSorted((a, b) => ascending(b.toMs - b.fromMs, a.toMs - a.fromMs));
   const name = records.nodes([id]);
   const fault: Fault = {
-    ...{ kind: "cut_off", nodes: [id, ...peers], start, ...period },
+    kind: "cut_off",
+    nodes: [id, ...peers],
+    start,
+    ...period,
     title: `${subject} was cut off from ${others}`,
     sentences: [
       `${subject} was cut off from ${others} ${formatMoment(start)}: the nodes kept ` +

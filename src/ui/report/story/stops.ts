@@ -95,7 +95,11 @@ export function describeStops(
       describeReturn,
     );
     return {
-      ...{ kind, nodes, start, fromMs, title: `${subject} ${verb}` },
+      kind,
+      nodes,
+      start,
+      fromMs,
+      title: `${subject} ${verb}`,
       toMs: Math.max(...group.map((each) => Math.min(each.toMs, removedMs(each)))),
       sentences: [opening],
       endings: [...endings].map(

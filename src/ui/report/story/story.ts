@@ -70,7 +70,10 @@ export function writeStory(data: ReportData): Story {
     const { fromMs, kind, nodes, start, title } = each.fault;
     const { toMs } = periodOf(each);
     return {
-      ...{ kind, nodes, from_ms: Math.round(fromMs), from_bounds: toBounds(start, records) },
+      kind,
+      nodes,
+      from_ms: Math.round(fromMs),
+      from_bounds: toBounds(start, records),
       to_ms: toMs === NEVER_MS ? null : Math.round(toMs),
       title: capitalize(title),
       text: write(describeIncident(each, records)),
