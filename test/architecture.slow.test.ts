@@ -126,7 +126,7 @@ describe("import layering", () => {
     ["src/main.ts", "./program/cli/program", 0],
     ["src/observe/journal.ts", "../../simulation/cluster", 1],
     ["src/api/rest/app.ts", "../../attic/trunk", 1],
-    ["src/actors/node.actor.ts", "./observe/journal", 1],
+    ["src/actors/node.actor.ts", "../observe/journal", 1],
     ["src/ui/playground/engine/run.ts", "../../../observe/journal", 1],
     ["src/client/client.ts", "./drivers/keyv", 1],
     ["src/program/cli/get.ts", "../config/flags", 1],
