@@ -9,7 +9,7 @@ import { type Client, type ClientOptions, createClient } from "../client/index";
 import { bunClock } from "../platform/clock";
 import { type Config, readInvocation, withSingleNode } from "./config/config";
 import { badFlag } from "./config/flags";
-import { launchNode, type ObservedNode, type RunningNode, stopNode } from "./node/node-program";
+import { launchNode, type ObservedNode, type RunningNode, stopNode } from "./node/launch-node";
 import { useBundledPages } from "./pages/static-files";
 import { describeFatalError } from "./process/exit";
 

@@ -1,19 +1,16 @@
 /** Parses the flags for timeouts, snapshots, history retention, the quota and request limits. */
 
+import type { HistorySettings } from "../../actors/retention/history-compactor";
+import type { SnapshotSettings } from "../../actors/snapshots/snapshotter.actor";
 import { describeBadDuration, parseDurationMs } from "../../base/durations";
+import type { RaftTiming } from "../../machines/raft/types";
 import { REQUEST_LIMIT_CEILINGS, type RequestLimits } from "../../model/request-limits";
 import { badFlag, type Flag, flag, optional } from "./flags";
 
 export interface TuningConfig {
-  /** The lower bound t of the election timeout, which is randomized in [t, 2t). */
-  readonly electionTimeoutMs: number;
-  /** Invariant: `heartbeatIntervalMs * 3 <= electionTimeoutMs`. */
-  readonly heartbeatIntervalMs: number;
-  readonly snapshotIntervalMs: number;
-  readonly snapshotEntries: number;
-  /** The limits of the history that is retained for reads at a revision. */
-  readonly historyBytes: number;
-  readonly historyAgeMs: number;
+  readonly timing: RaftTiming;
+  readonly snapshots: SnapshotSettings;
+  readonly history: HistorySettings;
   /** null derives the quota from the memory limit. */
   readonly quotaBytes: number | null;
   readonly requestLimits: RequestLimits;
@@ -91,9 +88,9 @@ const valueOrDefault = (given: FlagValues, name: string): string =>
 
 /** Parses the tuning flags. Throws `bad_flag`. */
 export const readTuning = (given: FlagValues): TuningConfig => ({
-  ...readTimes(given),
-  ...readSnapshots(given),
-  ...readHistory(given),
+  timing: readTiming(given),
+  snapshots: readSnapshots(given),
+  history: readHistory(given),
   quotaBytes: optional(given, "quota-bytes", readSize),
   requestLimits: readRequestLimits(given),
 });
@@ -116,7 +113,7 @@ function readRequestLimits(given: FlagValues): RequestLimits {
   return { txnOperationsMax, requestBytesMax };
 }
 
-function readTimes(given: FlagValues) {
+function readTiming(given: FlagValues): RaftTiming {
   const electionTimeoutMs = readDuration(given, "election-timeout");
   const heartbeatIntervalMs = readDuration(given, "heartbeat-interval");
   if (electionTimeoutMs < ELECTION_TIMEOUT_MS_MIN || electionTimeoutMs > ELECTION_TIMEOUT_MS_MAX) {
@@ -132,7 +129,7 @@ function readTimes(given: FlagValues) {
   return { electionTimeoutMs, heartbeatIntervalMs };
 }
 
-function readSnapshots(given: FlagValues) {
+function readSnapshots(given: FlagValues): SnapshotSettings {
   const snapshotIntervalMs = readDuration(given, "snapshot-interval");
   const [min, max] = [SNAPSHOT_INTERVAL_MS_MIN, SNAPSHOT_INTERVAL_MS_MAX];
   if (snapshotIntervalMs < min || snapshotIntervalMs > max) {
@@ -148,7 +145,7 @@ function readSnapshots(given: FlagValues) {
   return { snapshotIntervalMs, snapshotEntries };
 }
 
-function readHistory(given: FlagValues) {
+function readHistory(given: FlagValues): HistorySettings {
   const historyAgeMs = readDuration(given, "history-age");
   const text = valueOrDefault(given, "history-bytes");
   return { historyBytes: readSize("--history-bytes", text), historyAgeMs };

@@ -116,7 +116,7 @@ function toEnrollmentSetup(
   const list = createLister(config, { ...runtime, environment: process.env });
   return {
     ...config,
-    timing: config,
+    timing: config.timing,
     token: readToken(),
     settings: { abandonedClusters, mustFound, pinnedCluster, restoreFile },
     backups: {

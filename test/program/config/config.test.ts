@@ -50,10 +50,10 @@ describe("a command line", () => {
       peerCertificate: null,
       acceptsPlain: false,
       dataDirectory: "data/2",
-      electionTimeoutMs: 500,
-      snapshotIntervalMs: 300_000,
+      timing: { electionTimeoutMs: 500, heartbeatIntervalMs: 100 },
+      snapshots: { snapshotIntervalMs: 300_000, snapshotEntries: 100_000 },
+      history: { historyAgeMs: 3_600_000, historyBytes: 256 * 1024 * 1024 },
       settings: expect.any(Array),
-      snapshotEntries: 100_000,
       quotaBytes: null,
       requestLimits: { txnOperationsMax: 128, requestBytesMax: 1.5 * 1024 * 1024 },
       restoreFile: null,
@@ -61,9 +61,6 @@ describe("a command line", () => {
       backups: null,
       naming: null,
       upgradesManually: false,
-      heartbeatIntervalMs: 100,
-      historyAgeMs: 3_600_000,
-      historyBytes: 256 * 1024 * 1024,
       ...{ logLevel: "info", logFormat: "text", auditLog: null, disablesAccounts: false },
       initialAccounts: [],
     });
@@ -109,11 +106,9 @@ describe("a command line", () => {
       peer: { host: "0.0.0.0", port: 9081 },
       allowed: { hosts: ["kv.example", ".svc", "*"], origins: ["https://a.example", "*"] },
       logLevel: "debug",
-      electionTimeoutMs: 3_000,
-      snapshotIntervalMs: 120_000,
-      snapshotEntries: 2_000,
+      timing: { electionTimeoutMs: 3_000, heartbeatIntervalMs: 1_000 },
+      snapshots: { snapshotIntervalMs: 120_000, snapshotEntries: 2_000 },
       restoreFile: "old.backup",
-      heartbeatIntervalMs: 1_000,
     });
   });
 
@@ -145,7 +140,7 @@ describe("the environment", () => {
     const config = configOf(["--api", "127.0.0.1:2"], environment);
     expect(config.nodeId).toBe(nodeId(3));
     expect(config.api.port).toBe(2);
-    expect(config.heartbeatIntervalMs).toBe(9);
+    expect(config.timing.heartbeatIntervalMs).toBe(9);
   });
   test("treats an empty variable as unset", () => {
     expect(configOf(["--id", "1"], { BALSA_API: "" }).api.port).toBe(8080);
@@ -321,10 +316,10 @@ describe("an invalid flag is rejected with a hint", () => {
   }
 
   test("values at the limits are accepted", () => {
-    expect(configOf([...id, "--heartbeat-interval", "166ms"]).heartbeatIntervalMs).toBe(166);
+    expect(configOf([...id, "--heartbeat-interval", "166ms"]).timing.heartbeatIntervalMs).toBe(166);
     const slow = ["--election-timeout", "10m", "--heartbeat-interval", "1ms"];
-    expect(configOf([...id, ...slow]).electionTimeoutMs).toBe(600_000);
+    expect(configOf([...id, ...slow]).timing.electionTimeoutMs).toBe(600_000);
     const quick = ["--election-timeout", "30ms", "--heartbeat-interval", "10ms"];
-    expect(configOf([...id, ...quick]).electionTimeoutMs).toBe(30);
+    expect(configOf([...id, ...quick]).timing.electionTimeoutMs).toBe(30);
   });
 });

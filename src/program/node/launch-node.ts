@@ -1,0 +1,234 @@
+/**
+ * Launches and stops a node on Bun: gives it files, sockets and a clock, and serves its clients.
+ * `balsa serve` and `balsa/server` share it, so it leaves signals and the exit to its host.
+ */
+
+import { randomBytes, randomInt } from "node:crypto";
+import { PeerLinks } from "../../actors/links/peer-links";
+import type { StreamNetwork } from "../../actors/links/stream";
+import type { NodeActor } from "../../actors/node.actor";
+import type { Clock } from "../../actors/runtime/clock";
+import type { Logger } from "../../actors/runtime/logger";
+import type { JoinInfo, NodeEnvironment, NodeSetup } from "../../assembly/node-setup";
+import { openNode } from "../../assembly/open-node";
+import { type Address, diskId, START_ID_LIMIT, startId } from "../../model/types";
+import { logLines } from "../../observe/log-lines";
+import { NodeMonitor } from "../../observe/node-monitor";
+import { bunClock } from "../../platform/clock";
+import { createCryptography } from "../../platform/cryptography";
+import { DataDirectory } from "../../platform/files";
+import { describeAddressSpaceLimit, detectMemoryLimit } from "../../platform/memory";
+import { type NodeCertificates, openCertificates } from "../../platform/net/certificate-files";
+import { tcpNetwork } from "../../platform/net/tcp";
+import { platformSyncLimits } from "../../platform/sync";
+import { IDENTITY_FILE } from "../../store/directory/identity";
+import type { RestoreSource } from "../../store/directory/restore";
+import type { Config } from "../config/config";
+import { establishAccounts } from "../config/initial-accounts";
+import { planMemory, warnOfLargeQuota } from "../config/memory-plan";
+import { warnOfEarlierCluster } from "../founding/earlier-cluster";
+import { createFounderJoinInfo } from "../founding/founding";
+import { awaitMembership, fetchMembers } from "../founding/join";
+import { VERSION } from "../process/version";
+import { openRestore, openSchedule } from "../recovery/backups";
+import {
+  apiAddressOf,
+  clientReachability,
+  etcdUrlOf,
+  type FrontEnds,
+  serveClients,
+} from "./front-ends";
+import type { NamedStart } from "./named-node";
+import { isSlowToLoad, StartupProbes } from "./startup-probes";
+
+/** How long in-flight requests may take to finish during shutdown. */
+const DRAIN_MS = 1500;
+
+/** What a node needs from the program that runs it: `balsa serve`, or an application. */
+export interface NodeHost {
+  readonly clock: Clock;
+  /** Writes a log line. Returns false if it was dropped. */
+  writeLog(line: string): boolean;
+  /** Called before the node starts. If the launch fails afterwards, the host must end the node. */
+  onOpened(opened: ObservedNode): void;
+  /** Called when the node cannot continue. It must serve no request afterwards. */
+  onFatal(error: unknown): void;
+  onRemoved(line: string): void;
+  readonly wrapNetwork?: ((network: StreamNetwork) => StreamNetwork) | undefined;
+}
+
+export interface ObservedNode {
+  readonly node: NodeActor;
+  readonly monitor: NodeMonitor;
+}
+
+export interface RunningNode extends ObservedNode {
+  readonly server: FrontEnds;
+  readonly logger: Logger;
+}
+
+/** Creates the logger that `--log-level` and `--log-format` describe. */
+export const createLogger = (
+  { logFormat: format, logLevel: level }: Pick<Config, "logFormat" | "logLevel">,
+  node: Config["nodeId"] | string,
+  write: NodeHost["writeLog"],
+): Logger => logLines({ node, level, format, wallMs: bunClock.wallMs, write });
+
+/** Starts a node and its servers. Throws a `StartupError` or a `FatalError`. */
+export async function launchNode(
+  config: Config,
+  host: NodeHost,
+  named?: NamedStart,
+): Promise<RunningNode> {
+  const logger = createLogger(config, config.naming?.name ?? config.nodeId, host.writeLog);
+  const certificates =
+    named?.certificates ?? openCertificates(config, { logger, wallMs: bunClock.wallMs });
+  const directory = new DataDirectory(config.dataDirectory, (error) => host.onFatal(error));
+  const memoryLimitBytes = detectMemoryLimit();
+  warnOfLargeQuota(logger, memoryLimitBytes, config.quotaBytes);
+  const limit = describeAddressSpaceLimit();
+  if (limit !== null) logger("warn", `this node can crash below its quota, because ${limit}`);
+  const certificate = certificates.api;
+  const probes = named?.probes ?? new StartupProbes({ at: config.api, certificate });
+  const joinInfo = named
+    ? named.joinInfo
+    : await resolveJoinInfo(config, directory, { certificates, logger, probes });
+  if (config.restoreFile !== null || isSlowToLoad(directory)) {
+    await probes.report("loading its data");
+  }
+  const isFirstStart = !directory.exists(IDENTITY_FILE);
+  try {
+    await using restoreFrom = named?.backup ?? (await openRestore(config, directory, logger));
+    const environment = createEnvironment(config, host, { certificates, directory, logger });
+    const opened = openNode(
+      { ...toSetup(config, memoryLimitBytes), joinInfo, restoreFrom },
+      { ...environment, enrollment: named?.enrollment ?? null },
+    );
+    const { node, observer: monitor } = opened;
+    host.onOpened({ node, monitor });
+    if (restoreFrom !== null) logRestore(logger, restoreFrom, isFirstStart ? node : null);
+    await opened.start();
+    monitor.start();
+    await establishAccounts(node.handle, config.initialAccounts, {
+      cryptography: environment.cryptography,
+      hasLeft: () => node.hasLeft,
+      onWaiting: (reason) => probes.report(reason),
+      pause: (delayMs) => Bun.sleep(delayMs),
+    });
+    await probes.close();
+    return { node, monitor, logger, server: serveClients(config, opened, { certificate, logger }) };
+  } catch (error) {
+    await probes.close();
+    throw error;
+  }
+}
+
+/** `restored` is null if an earlier start has already restored the backup. */
+function logRestore(logger: Logger, { path }: RestoreSource, restored: NodeActor | null): void {
+  if (restored === null) {
+    const advice = "to restore it again, start every node with an empty data directory";
+    logger("warn", `${path} is not restored, because this node already has data; ${advice}`);
+    return;
+  }
+  logger("info", "restored a backup", { backup: path, keys: restored.handle.status.keyCount });
+}
+
+function toSetup(config: Config, memoryLimitBytes: number): Omit<NodeSetup, "joinInfo"> {
+  const { limits, storeLimits } = planMemory(memoryLimitBytes, config.quotaBytes);
+  return {
+    ...config,
+    compaction: config.snapshots,
+    limits: { ...limits, ...platformSyncLimits, upgradesManually: config.upgradesManually },
+    storeLimits,
+    backups: openSchedule(config, process.env),
+    apiAddress: apiAddressOf(config),
+    etcdUrl: etcdUrlOf(config),
+    version: VERSION,
+  };
+}
+
+interface NodeResources {
+  readonly certificates: NodeCertificates;
+  readonly directory: DataDirectory;
+  readonly logger: Logger;
+}
+
+function createEnvironment(
+  config: Config,
+  { clock, onFatal, onRemoved, wrapNetwork }: NodeHost,
+  { certificates, directory: files, logger }: NodeResources,
+): Omit<NodeEnvironment<NodeMonitor>, "enrollment"> {
+  const tcp = tcpNetwork(certificates.peer, config);
+  const network = wrapNetwork?.(tcp) ?? tcp;
+  return {
+    clock,
+    files,
+    logger,
+    onFatal,
+    onRemoved,
+    cryptography: createCryptography(),
+    // Flushes before the event loop polls its sockets, where many client requests may be waiting.
+    createLinks: (options) =>
+      new PeerLinks({ ...options, network, clock: bunClock, scheduleFlush: queueMicrotask }),
+    createObserver: (input) =>
+      new NodeMonitor({
+        ...input,
+        clock,
+        files,
+        logger,
+        program: { version: VERSION, settings: config.settings },
+        reach: clientReachability(config),
+        certificates: Object.values(certificates).filter((one) => one !== null),
+      }),
+    generateDiskId: () => diskId(randomBytes(16).toString("hex")),
+    generateStartId: () => startId(randomInt(1, START_ID_LIMIT)),
+  };
+}
+
+/** Drains requests for at most `drainMs`, then closes the ports and the data directory. */
+export async function stopNode(running: RunningNode, drainMs: number = DRAIN_MS): Promise<void> {
+  const { logger, node, monitor, server } = running;
+  monitor.closeStreams();
+  await server.stop(drainMs);
+  await node.announceDeparture();
+  monitor.end("stopped", "this node shut down cleanly");
+  await node.stop();
+  logger("info", "stopped");
+}
+
+interface JoinDependencies {
+  readonly certificates: NodeCertificates;
+  readonly logger: Logger;
+  readonly probes: StartupProbes;
+}
+
+/**
+ * Returns the join information from `--cluster` or, on the first start, `--join`. Otherwise null.
+ */
+async function resolveJoinInfo(
+  config: Config,
+  directory: DataDirectory,
+  { certificates, logger, probes }: JoinDependencies,
+): Promise<JoinInfo | null> {
+  const { acceptsPlain, clusterToken, founders, join: addresses, nodeId } = config;
+  const { electionTimeoutMs } = config.timing;
+  const isFirstStart = !directory.exists(IDENTITY_FILE);
+  if (founders !== null) {
+    if (isFirstStart) void warnOfEarlierCluster(config, process.env, logger);
+    return createFounderJoinInfo({ founders, clusterToken, nodeId, isFirstStart });
+  }
+  if (addresses === null || !isFirstStart) return null;
+  const pause = (delayMs: number) => Bun.sleep(delayMs);
+  const { credentials = null } = certificates.peer ?? certificates.api ?? {};
+  const requestOptions = { acceptsPlain, credentials, token: process.env.BALSA_TOKEN };
+  const queryMembers = (address: Address) =>
+    fetchMembers(address, { ...requestOptions, electionTimeoutMs });
+  return awaitMembership({
+    nodeId,
+    addresses,
+    logger,
+    fetchMembers: queryMembers,
+    pause,
+    onWaiting: (reason) => probes.report(reason),
+  });
+}

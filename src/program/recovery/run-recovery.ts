@@ -1,0 +1,26 @@
+/** Runs `balsa recover` on a data directory. */
+import { randomBytes } from "node:crypto";
+import { existsSync } from "node:fs";
+import { join } from "node:path";
+import { StartupError } from "../../model/errors";
+import { bunClock } from "../../platform/clock";
+import { DataDirectory } from "../../platform/files";
+import { IDENTITY_FILE } from "../../store/directory/identity";
+import type { RecoverCommand } from "../config/flags";
+import { EXIT_STARTUP } from "../process/exit";
+import { recover } from "./recover";
+
+/** Returns the exit code. Checks for the directory first, because opening it would create it. */
+export async function runRecovery(command: RecoverCommand): Promise<number> {
+  const { dataDirectory } = command;
+  if (!existsSync(join(dataDirectory, IDENTITY_FILE))) {
+    const what = `${dataDirectory} has no node data: set --data to a survivor's data directory`;
+    throw new StartupError("data_unreadable", what);
+  }
+  const isDone = await recover(new DataDirectory(dataDirectory), command, {
+    wallMs: bunClock.wallMs(),
+    randomHex: randomBytes(8).toString("hex"),
+    print: (line) => process.stdout.write(`${line}\n`),
+  });
+  return isDone ? 0 : EXIT_STARTUP;
+}
