@@ -10,9 +10,9 @@ import type { HttpResponse } from "../http/transport";
 import { isObject } from "../model/checks";
 import {
   type BatchEntries,
+  type BatchedAttempt,
   JSON_LINES,
   lineSplitter,
-  type PendingAttempt,
   PendingBatch,
   parseOutcome,
 } from "./pending-batch";
@@ -21,7 +21,7 @@ export interface BatchListener {
   /** Called before the attempts are settled, so that their retries can take it into account. */
   onEvidence(evidence: Evidence): void;
   /** Called for each attempt that was not run because the endpoint has no such route. */
-  sendAlone(attempt: PendingAttempt): void;
+  sendAlone(attempt: BatchedAttempt): void;
 }
 
 /** These statuses mean that the request was turned away because of its route, type or size. */
@@ -46,10 +46,10 @@ export class BatchRequest {
   /** Resolves when every attempt is settled or handed back. It never rejects. */
   async send(): Promise<void> {
     const { batch } = this;
-    const [{ attempt: first }] = this.entries;
+    const [first] = this.entries;
     const { endpoint } = first.tried;
     // The node must receive the whole batch within this time, so a short one would fail them all.
-    const batchMs = Math.max(...this.entries.map(({ attempt }) => attempt.attemptMs));
+    const batchMs = Math.max(...this.entries.map(({ attemptMs }) => attemptMs));
     const timeout = serverTimeout(batchMs);
     const headers = { "content-type": JSON_LINES };
     const aborter = new AbortController();
@@ -92,7 +92,7 @@ export class BatchRequest {
   private async readRefusal(response: HttpResponse, endpoint: string): Promise<void> {
     const { attempts, batch } = this;
     const reply = { data: null, error: await readErrorBody(response), response };
-    const [{ attempt: first }] = this.entries;
+    const [first] = this.entries;
     const isNode = errorFromReply(reply, isObject, first.tried)?.code !== "unexpected_answer";
     if ((isNode ? isRouteRefused : isRefusedByProxy)(response.status)) return this.handBack();
     this.listener.onEvidence("none");

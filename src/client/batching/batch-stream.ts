@@ -22,9 +22,9 @@ import type { ClientError } from "../model/errors";
 import { BATCH_LENGTH_MAX, BATCH_OPERATIONS_MAX, BATCH_STREAM_BYTES_MAX } from "../model/limits";
 import {
   type BatchEntries,
+  type BatchedAttempt,
   JSON_LINES,
   lineSplitter,
-  type PendingAttempt,
   PendingBatch,
   parseOutcome,
 } from "./pending-batch";
@@ -33,7 +33,7 @@ export interface StreamedBatchListener {
   /** Counts the batch as in flight. Returns a function to call when no attempt waits for it. */
   track(): () => void;
   /** Called for each attempt that the node has confirmed not to run. */
-  sendAgain(attempt: PendingAttempt): void;
+  sendAgain(attempt: BatchedAttempt): void;
 }
 
 interface SentBatch {
@@ -200,7 +200,7 @@ export class BatchStream implements DuplexListener {
     sent.release();
   }
 
-  private close(resolve: (attempt: PendingAttempt, listener: StreamedBatchListener) => void): void {
+  private close(resolve: (attempt: BatchedAttempt, listener: StreamedBatchListener) => void): void {
     this.state = "retired";
     this.duplex.destroy();
     for (const sent of [...this.sent]) {

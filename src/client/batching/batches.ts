@@ -3,7 +3,7 @@
  * happens below the retry loop of `Calls`, so a call fails over and is retried exactly as if it had
  * been sent alone.
  */
-import type { AttemptResult, Attempts } from "../http/attempts";
+import type { AttemptResult, Attempts, PlannedAttempt } from "../http/attempts";
 import { BATCH_LENGTH_MAX, BATCH_OPERATIONS_MAX, BATCHED_LENGTH_MAX } from "../model/limits";
 import {
   AttemptQueue,
@@ -14,7 +14,7 @@ import {
 import { BatchRequest } from "./batch-request";
 import type { BatchStream } from "./batch-stream";
 import type { BatchStreams } from "./batch-streams";
-import type { BatchEntry, PendingAttempt } from "./pending-batch";
+import type { BatchEntries, BatchedAttempt } from "./pending-batch";
 
 /** The characters that a line needs for its braces and its timeout. */
 const LINE_OVERHEAD = 24;
@@ -22,12 +22,6 @@ const LINE_OVERHEAD = 24;
 const FULL_READS = 24;
 /** If such batches are further apart, the client is idle or mostly waits for the network. */
 const SPLIT_INTERVAL_MS_MAX = 10;
-
-interface QueuedEntry extends BatchEntry {
-  readonly queued: QueuedAttempt;
-}
-
-type QueuedEntries = readonly [QueuedEntry, ...QueuedEntry[]];
 
 export class Batches {
   private readonly queue: AttemptQueue;
@@ -62,7 +56,7 @@ export class Batches {
   /** Sends the first attempt of a lane, with as many of the next ones as the limits allow. */
   private sendNext(lane: Lane): void {
     const { queue } = this;
-    const entries: QueuedEntry[] = [];
+    const entries: BatchedAttempt[] = [];
     const operationsMax = this.operationsMaxOf(lane);
     let length = 0;
     let takesMore = false;
@@ -70,8 +64,7 @@ export class Batches {
     for (let queued = queue.peek(lane); queued !== undefined; queued = queue.peek(lane)) {
       const { call, deadline } = queued.attempt;
       const { attemptMs, tried } = queued.attempt.plan(queued.stopWaiting !== null);
-      const attempt = { attemptMs, call, deadline, tried, settle: queued.settle };
-      const first = entries[0]?.attempt;
+      const first = entries[0];
       if (first !== undefined && first.tried.endpoint !== tried.endpoint) break;
       if (first !== undefined && !(queued.mayShare && takesMore)) break;
       if (first === undefined && queued.mayShare) {
@@ -86,14 +79,15 @@ export class Batches {
       if (fields === null) {
         if (first !== undefined && !queue.hasSpareRequest) break;
         queue.take(lane, queued);
-        this.sendAlone(lane, attempt);
+        this.sendAlone(lane, { attemptMs, call, deadline, tried }, queued.settle);
         if (first === undefined) return;
         continue;
       }
       length += fields.length + LINE_OVERHEAD;
       if (first !== undefined && length > BATCH_LENGTH_MAX) break;
       queue.take(lane, queued);
-      if (entries.push({ attempt, fields, queued }) === operationsMax) break;
+      const attempt = { attemptMs, call, deadline, tried, settle: queued.settle, fields, queued };
+      if (entries.push(attempt) === operationsMax) break;
     }
     const [first, ...others] = entries;
     if (first === undefined) return;
@@ -125,44 +119,40 @@ export class Batches {
   }
 
   /** Returns false if the entries need a request. A large one would delay the lines after it. */
-  private sendOnStream(stream: BatchStream, lane: Lane, entries: QueuedEntries): boolean {
+  private sendOnStream(stream: BatchStream, lane: Lane, entries: BatchEntries): boolean {
     if (entries.some(({ fields }) => fields.length > BATCHED_LENGTH_MAX)) return false;
     const track = () => this.queue.track(lane, entries.length);
-    const sendAgain = (attempt: PendingAttempt) => {
-      const queued = entries.find((entry) => entry.attempt === attempt)?.queued;
-      if (queued) this.queue.add({ ...queued.attempt, isRetry: true }, true, queued.settle);
-    };
+    const sendAgain = ({ queued }: BatchedAttempt) =>
+      this.queue.add({ ...queued.attempt, isRetry: true }, true, queued.settle);
     return stream.send(entries, { track, sendAgain });
   }
 
-  private sendBatch(lane: Lane, first: QueuedEntry, others: readonly QueuedEntry[]): void {
-    const entries: QueuedEntries = [first, ...others];
-    if (others.length === 0 && !first.attempt.call.batched?.avoidsUrl) {
-      this.sendAlone(lane, first.attempt);
+  private sendBatch(lane: Lane, first: BatchedAttempt, others: readonly BatchedAttempt[]): void {
+    const entries: BatchEntries = [first, ...others];
+    if (others.length === 0 && !first.call.batched?.avoidsUrl) {
+      this.sendAlone(lane, first, first.settle);
       return;
     }
-    const record = this.attempts.supportOf(first.attempt.tried.endpoint).batches.observeRequest();
+    const record = this.attempts.supportOf(first.tried.endpoint).batches.observeRequest();
     // A single large call may be refused for its size, which says nothing about other batches.
     const isLarge = first.fields.length > BATCH_LENGTH_MAX;
     const request = new BatchRequest(this.attempts, entries, {
       onEvidence: (evidence) => record(isLarge && evidence === "refused" ? "none" : evidence),
-      sendAlone: (attempt) => {
-        const queued = entries.find((entry) => entry.attempt === attempt)?.queued;
+      sendAlone: ({ queued: { attempt, settle } }) => {
         const { batched: _, ...unbatched } = attempt.call;
         const call = others.length > 0 ? attempt.call : unbatched;
-        if (queued)
-          this.queue.add({ ...queued.attempt, call, isRetry: true }, false, queued.settle);
+        this.queue.add({ ...attempt, call, isRetry: true }, false, settle);
       },
     });
     const release = this.queue.track(lane, entries.length);
     void request.send().then(release);
   }
 
-  private sendAlone(lane: Lane, attempt: PendingAttempt): void {
+  private sendAlone(lane: Lane, attempt: PlannedAttempt, settle: BatchedAttempt["settle"]): void {
     const release = this.queue.track(lane, 1);
     void this.attempts.send(attempt).then((result) => {
       // A failure moves the client to the next endpoint before another attempt takes this place.
-      attempt.settle(result);
+      settle(result);
       release();
     });
   }

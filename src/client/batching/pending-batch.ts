@@ -19,29 +19,28 @@ import { UnexpectedServerError } from "../http/exchange";
 import { onAbort } from "../http/signals";
 import type { ResponseHead } from "../http/transport";
 import { isObject } from "../model/checks";
+import type { QueuedAttempt } from "./attempt-queue";
 
 export const JSON_LINES = "application/x-ndjson";
 
-/** An attempt whose call waits for its result. */
-export interface PendingAttempt extends PlannedAttempt {
+/** An attempt that has left the queue for a batch. */
+export interface BatchedAttempt extends PlannedAttempt {
   readonly settle: (result: AttemptResult) => void;
-}
-
-/** An attempt with the fields of its operation. */
-export interface BatchEntry {
-  readonly attempt: PendingAttempt;
+  /** The encoded fields of its operation. */
   readonly fields: string;
+  /** Used to queue the call again if the node has not run it. */
+  readonly queued: QueuedAttempt;
 }
 
 /** All entries have the same endpoint and retry policy. */
-export type BatchEntries = readonly [BatchEntry, ...BatchEntry[]];
+export type BatchEntries = readonly [BatchedAttempt, ...BatchedAttempt[]];
 
 export class PendingBatch {
   /** Describes the mismatch if the response is from another cluster. */
   otherCluster: string | null = null;
   hasOutcome = false;
   /** The attempts by position. One that has its result is replaced by null. */
-  private readonly pending: (PendingAttempt | null)[];
+  private readonly pending: (BatchedAttempt | null)[];
   private pendingCount: number;
   private readonly cleanups: (() => void)[] = [];
 
@@ -49,7 +48,7 @@ export class PendingBatch {
     private readonly attempts: Attempts,
     private readonly entries: BatchEntries,
   ) {
-    this.pending = entries.map(({ attempt }) => attempt);
+    this.pending = [...entries];
     this.pendingCount = entries.length;
   }
 
@@ -60,9 +59,9 @@ export class PendingBatch {
   /** Returns the lines. Those with the timeout of their request or stream do not repeat it. */
   encode(sharedTimeout: string): string {
     let [body, lastMs, end] = ["", Number.NaN, ""];
-    for (const { attempt, fields } of this.entries) {
-      if (attempt.attemptMs !== lastMs) {
-        lastMs = attempt.attemptMs;
+    for (const { attemptMs, fields } of this.entries) {
+      if (attemptMs !== lastMs) {
+        lastMs = attemptMs;
         const timeout = serverTimeout(lastMs);
         end = timeout === sharedTimeout ? "}\n" : `,"timeout":"${timeout}"}\n`;
       }
@@ -106,21 +105,21 @@ export class PendingBatch {
     this.settle(attempt, { data: body, error: body, response: outcome });
   }
 
-  settle({ call, settle, tried }: PendingAttempt, reply: Reply): void {
+  settle({ call, settle, tried }: BatchedAttempt, reply: Reply): void {
     const failure = errorFromReply(reply, call.shape, tried);
     if (this.otherCluster !== null) settle(wrongCluster(tried, this.otherCluster, failure));
     else settle(failure ?? { data: reply.data, response: reply.response });
   }
 
   /** The caller must settle the attempts that this returns, or send them again. */
-  takePending(): readonly PendingAttempt[] {
+  takePending(): readonly BatchedAttempt[] {
     const attempts = this.pending.filter((attempt) => attempt !== null);
     this.pending.fill(null);
     this.pendingCount = 0;
     return attempts;
   }
 
-  private take(position: number): PendingAttempt | null {
+  private take(position: number): BatchedAttempt | null {
     const attempt = this.pending[position] ?? null;
     if (attempt === null) return null;
     this.pending[position] = null;
@@ -136,9 +135,9 @@ export class PendingBatch {
   }
 
   /** Groups the positions of the attempts, and leaves out those without a key. */
-  private groupBy<Key>(keyOf: (attempt: PendingAttempt) => Key | undefined): Map<Key, number[]> {
+  private groupBy<Key>(keyOf: (attempt: BatchedAttempt) => Key | undefined): Map<Key, number[]> {
     const groups = new Map<Key, number[]>();
-    this.entries.forEach(({ attempt }, position) => {
+    this.entries.forEach((attempt, position) => {
       const key = keyOf(attempt);
       if (key === undefined) return;
       const group = groups.get(key);

@@ -144,7 +144,7 @@ export const clientMutants: readonly Mutant[] = [
         "watch",
         (watch) =>
           function (this: PendingBatch, onGivenUp) {
-            for (const { attempt } of Reflect.get(this, "entries")) {
+            for (const attempt of Reflect.get(this, "entries")) {
               const { settle, tried } = attempt;
               attempt.settle = (result: unknown) => {
                 if (!isClientError(result, "no_answer")) return settle(result);
