@@ -1,4 +1,24 @@
-/** Applies the changes that the function of `update` made to the stored value. */
+/**
+ * Applies the changes that the function of `update` made to the stored value. There are three
+ * values: the stored one, the schema's output for it, which is the function's argument, and the one
+ * that the function returns. The files of this folder use these terms:
+ *
+ *     part       a value, or a field or item at any depth inside it (`Contents`)
+ *     old, new   an old part is in the argument, and a new part is in the returned value
+ *     hidden     stored fields and items that the output lacks; the update must keep them
+ *     converted  a stored value that differs in the output; it must not be converted twice
+ *     source     the stored part that an old part comes from (`sources.ts`)
+ *     traced     an old array or object for whose parts the sources are known
+ *     origin     the old part that a new part continues (`origins.ts`)
+ *     mark       a symbol property on an old object, by which its copies are recognized
+ *     owner      the closest old object around hidden data
+ *     heir       a new object that gets the hidden fields of its origin
+ *     successor  a new part that may continue an old one, even if that is not proven
+ *
+ * A new part is stored as the source of its origin, plus its differences from that origin. A part
+ * without an origin is stored as it was returned. If data is at stake and an origin is unclear,
+ * `refusals.ts` refuses the update.
+ */
 
 import { areEqual, type Contents, flatten, groupBy, partsOf, textOf } from "./contents";
 import type { Matches, Origins } from "./origins";
