@@ -1,4 +1,5 @@
 /** Turns an OpenAPI document or a JSON Schema into the facts of a surface. */
+import { OPERATION_KINDS } from "../../src/model/operation-kinds";
 import { demand } from "./facts";
 
 export interface Schema {
@@ -102,7 +103,10 @@ export function schemaFacts(path: string, schema: Schema, direction: Direction):
  * The recorded operations of a transaction share one name, because their `key_encoding` looks like
  * a tag. Under that name, the required fields of a later operation would count as theirs.
  */
-const LATER_OPERATIONS = ["move"];
+const EARLY_OPERATIONS = ["set", "touch", "increment", "delete", "delete_prefix", "get", "list"];
+const LATER_OPERATIONS = Object.values(OPERATION_KINDS)
+  .flatMap(({ names }): readonly string[] => names)
+  .filter((name) => !EARLY_OPERATIONS.includes(name));
 
 /** Names an object of a union by its tag, or else by its first field. */
 function variantName({ properties = {} }: Schema): string {

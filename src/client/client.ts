@@ -376,7 +376,7 @@ export class Client extends Namespace {
     return openBackup(this.calls, options);
   }
 
-  private checkLock(call: string, work: unknown, options: unknown): void {
+  private checkLock(call: "lock" | "elect", work: unknown, options: unknown): void {
     if (typeof work !== "function") {
       throw invalidRequestError(
         `the second argument must be a function: ${call}(name, work, options)`,

@@ -6,11 +6,11 @@ import {
   COUNT_LEVEL,
   HISTORY_LEVEL,
   LARGE_REQUEST_LEVEL,
-  MOVE_LEVEL,
   NEW_KEY_TTL_LEVEL,
   TTL_LEVEL,
 } from "./levels";
 import { SHORT_KEY_BYTES_MAX, TXN_BYTES_MAX, TXN_OPERATIONS_MAX } from "./limits";
+import { OPERATION_KINDS } from "./operation-kinds";
 import { findSingleWrite, isLargeWrite, toBaseCondition } from "./single-key";
 import { type KeySpan, type MoveOperation, type Operation, spanOfPrefix, type Txn } from "./txn";
 import type { LeaseId, Value } from "./types";
@@ -35,7 +35,7 @@ export interface TxnSummary {
   readonly onlyDeletes: boolean;
   /** Whether it reads at an explicit revision. */
   readonly readsHistory: boolean;
-  /** The command level that the cluster needs for it. A new operation must raise it. */
+  /** The command level that the cluster needs for it. */
   readonly level: number;
 }
 
@@ -106,6 +106,9 @@ class Summary implements TxnSummary {
     let count = operations.length;
     if (depth > this.depth) this.depth = depth;
     for (const operation of operations) {
+      const { effect, level } = OPERATION_KINDS[operation.op];
+      this.#requireLevel(level);
+      this.onlyDeletes &&= effect === "none" || effect === "deletes";
       switch (operation.op) {
         case "txn":
           this.#addCompares(operation);
@@ -129,7 +132,6 @@ class Summary implements TxnSummary {
           if (lease) this.leases.push(lease);
           this.bytes += key.length + bytes;
           this.largestValueBytes = Math.max(this.largestValueBytes, bytes);
-          this.onlyDeletes = false;
           if (ttl === undefined) break;
           this.#requireLevel(typeof ttl === "object" ? NEW_KEY_TTL_LEVEL : TTL_LEVEL);
           break;
@@ -140,8 +142,6 @@ class Summary implements TxnSummary {
           const span = { key: operation.key, end: null };
           this.#addRead(span);
           this.writes.push(span);
-          this.onlyDeletes = false;
-          this.#requireLevel(TTL_LEVEL);
           break;
         }
         case "move":
@@ -165,8 +165,6 @@ class Summary implements TxnSummary {
     const bytes = move.value === null ? 0 : valueBytes(move.value);
     this.bytes += bytes + (move.where?.length ?? 0);
     this.largestValueBytes = Math.max(this.largestValueBytes, bytes);
-    this.onlyDeletes = false;
-    this.#requireLevel(MOVE_LEVEL);
   }
 
   #addRead(span: KeySpan): void {

@@ -155,12 +155,14 @@ export interface Txn {
 export interface TxnOperation extends Txn {
   readonly op: "txn";
 }
-/** An operation that can give one key a new value or TTL. */
-export type KeyWrite = PutOperation | TouchOperation | IncrementOperation;
-export type Operation = RangeOperation | KeyWrite | DeleteOperation | MoveOperation | TxnOperation;
-
-export const isKeyWrite = (operation: Operation): operation is KeyWrite =>
-  operation.op === "put" || operation.op === "touch" || operation.op === "increment";
+export type Operation =
+  | RangeOperation
+  | PutOperation
+  | TouchOperation
+  | IncrementOperation
+  | DeleteOperation
+  | MoveOperation
+  | TxnOperation;
 
 export interface MovedKey {
   readonly from: Key;

@@ -1,5 +1,6 @@
 /** Diagnostics and state machine inspection. */
 
+import type { CallName } from "../arguments/option-checks";
 import type { Calls } from "../calls/calls";
 import { traceCalls } from "../calls/tracing";
 import type { CallOptions } from "../http/call";
@@ -83,7 +84,7 @@ export class Inspection {
    * console.log(await client.inspection.machines());
    */
   machines(options: CallOptions = {}): Promise<InspectAnswer> {
-    return this.read("machines", isInspectAnswer, { path: "/v1/inspect" }, options);
+    return this.read("inspection.machines", isInspectAnswer, { path: "/v1/inspect" }, options);
   }
 
   /**
@@ -95,7 +96,7 @@ export class Inspection {
   transitions(options: TransitionsOptions = {}): Promise<TransitionsAnswer> {
     const { from, limit, machine } = { ...options };
     const request = { path: "/v1/inspect/transitions", query: { from, limit, machine } };
-    return this.read("transitions", isTransitionsAnswer, request, options);
+    return this.read("inspection.transitions", isTransitionsAnswer, request, options);
   }
 
   /**
@@ -117,7 +118,7 @@ export class Inspection {
    */
   chart(machine = "raft", options: CallOptions = {}): Promise<ChartAnswer> {
     return this.read(
-      "chart",
+      "inspection.chart",
       isChartAnswer,
       { path: "/v1/inspect/chart", query: { machine } },
       options,
@@ -131,7 +132,7 @@ export class Inspection {
    * console.log(await client.inspection.live());
    */
   live(options: CallOptions = {}): Promise<LiveAnswer> {
-    return this.read("live", isLiveAnswer, { path: "/v1/inspect/live" }, options);
+    return this.read("inspection.live", isLiveAnswer, { path: "/v1/inspect/live" }, options);
   }
 
   /**
@@ -155,7 +156,7 @@ export class Inspection {
    * const { intervals } = await client.inspection.load();
    */
   load(options: CallOptions = {}): Promise<LoadAnswer> {
-    return this.read("load", isLoadAnswer, { path: "/v1/inspect/load" }, options);
+    return this.read("inspection.load", isLoadAnswer, { path: "/v1/inspect/load" }, options);
   }
 
   /**
@@ -165,7 +166,12 @@ export class Inspection {
    * const { settings } = await client.inspection.settings();
    */
   settings(options: CallOptions = {}): Promise<SettingsAnswer> {
-    return this.read("settings", isSettingsAnswer, { path: "/v1/inspect/settings" }, options);
+    return this.read(
+      "inspection.settings",
+      isSettingsAnswer,
+      { path: "/v1/inspect/settings" },
+      options,
+    );
   }
 
   /**
@@ -176,7 +182,7 @@ export class Inspection {
    * if (!ok) console.log(summary);
    */
   why(options: CallOptions = {}): Promise<WhyAnswer> {
-    return this.read("why", isWhyAnswer, { path: "/v1/why" }, options);
+    return this.read("inspection.why", isWhyAnswer, { path: "/v1/why" }, options);
   }
 
   /**
@@ -202,16 +208,16 @@ export class Inspection {
    */
   budgets(options: BudgetsOptions = {}): Promise<BudgetsAnswer> {
     const request = { path: "/v1/usage/budgets", query: { limit: { ...options }.limit } };
-    return this.read("budgets", isBudgetsAnswer, request, options);
+    return this.read("inspection.budgets", isBudgetsAnswer, request, options);
   }
 
   private async read<Data>(
-    name: string,
+    call: CallName,
     shape: Shape<Data>,
     request: ApiRequest,
     options: CallOptions,
   ): Promise<Data> {
-    this.calls.checkOptions(`inspection.${name}`, options);
+    this.calls.checkOptions(call, options);
     // These routes respond immediately and accept no timeout.
     const send = jsonRequest({ ...request, isUntimed: true });
     return (await this.calls.run({ retryPolicy: "read", shape, send }, options)).data;

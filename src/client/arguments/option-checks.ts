@@ -32,7 +32,6 @@ const LOCK: Rule = {
 };
 const WORKER = ["concurrency", "maxAttempts", "backoffMs", "maxBackoffMs", "ttlMs", "onEvent"];
 
-/** A call that is not listed has only the common options, and ignores those of other calls. */
 const RULES = {
   createClient: {
     own: [...IDENTITY, ...TUNING],
@@ -127,6 +126,22 @@ const RULES = {
   "inspection.follow": { own: ["machine", "from"], rejected: POSITIONS },
 } satisfies Record<string, Rule>;
 
+/** These calls have only the common options, and ignore those of other calls. */
+type CallWithoutRule =
+  | "status"
+  | "snapshot"
+  | "transferLeadership"
+  | "finishUpgrade"
+  | "deadLetters"
+  | "queue.counts"
+  | "worker.close"
+  | "mirror.waitFor"
+  | "registration.end"
+  | `leases.${"grant" | "revoke" | "get"}`
+  | `members.${"list" | "get" | "promote" | "move"}`
+  | `inspection.${"machines" | "chart" | "live" | "load" | "settings" | "why"}`;
+export type CallName = keyof typeof RULES | CallWithoutRule;
+
 const RULE_BY_CALL: ReadonlyMap<string, Rule> = new Map(Object.entries(RULES));
 const KNOWN = new Set([...COMMON, ...[...RULE_BY_CALL.values()].flatMap(({ own = [] }) => own)]);
 
@@ -212,7 +227,7 @@ const TYPE_CHECKS: ReadonlyMap<string, TypeCheck> = new Map([
  * of the client, which a call may repeat but not change.
  */
 export function describeInvalidOptions(
-  call: string,
+  call: CallName,
   options: unknown,
   client: Partial<ClientOptions> = {},
 ): string | null {
@@ -245,7 +260,7 @@ export function describeInvalidOptions(
   return null;
 }
 
-function unknownOption(call: string, name: string, names: readonly string[]): string {
+function unknownOption(call: CallName, name: string, names: readonly string[]): string {
   const start = `${call} has no option ${JSON.stringify(name)}`;
   if (call === "txn" && /^(ttl|expir|[ep]x$)/i.test(name)) {
     return `${start}; put ttlMs in the operation that sets the key`;

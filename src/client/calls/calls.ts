@@ -3,7 +3,7 @@
  * round, and stops at the deadline or when a retry would be unsafe.
  */
 
-import { describeInvalidOptions } from "../arguments/option-checks";
+import { type CallName, describeInvalidOptions } from "../arguments/option-checks";
 import type { ClientOptions } from "../arguments/options";
 import { BatchStreams } from "../batching/batch-streams";
 import { Batches } from "../batching/batches";
@@ -123,7 +123,7 @@ export class Calls {
    * Throws `invalid_request` for invalid options, or if the runtime cannot support the call. Every
    * public method calls this first, with its name as listed in `option-checks.ts`.
    */
-  checkOptions(call: string, options: unknown): void {
+  checkOptions(call: CallName, options: unknown): void {
     const problem =
       describeInvalidOptions(call, options, this.clientOptions()) ??
       (this.runtime.isRequestScoped ? describeUnsupportedCall(call) : null);

@@ -6,6 +6,7 @@
  * These runtimes do not identify the current request. But they run all microtasks of one request
  * before they continue with another, so state that lasts until the next microtask is never shared.
  */
+import type { CallName } from "../arguments/option-checks";
 import type { ClientRuntime } from "../http/runtime";
 
 /** State that concurrent calls share. A call keeps the instance that it has started with. */
@@ -34,7 +35,7 @@ export class PerRequest<State> {
 }
 
 /** The calls that keep working in the background after they have returned. */
-const BACKGROUND_CALLS: ReadonlyMap<string, string> = new Map([
+const BACKGROUND_CALLS: ReadonlyMap<CallName, string> = new Map([
   ["lease", "use lock, or leases.grant and leases.renew"],
   ["register", "use set with ttlMs"],
   ["mirror", "use get or list"],
@@ -42,7 +43,7 @@ const BACKGROUND_CALLS: ReadonlyMap<string, string> = new Map([
 ]);
 
 /** Returns why a request-scoped runtime cannot support `call`, or null if it can. */
-export function describeUnsupportedCall(call: string): string | null {
+export function describeUnsupportedCall(call: CallName): string | null {
   const advice = BACKGROUND_CALLS.get(call);
   if (advice === undefined) return null;
   return `${call} works in the background, which this runtime stops when a request ends: ${advice}`;

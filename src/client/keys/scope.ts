@@ -9,14 +9,7 @@ import type { MovedKey, OperationAnswer, WatchedChange } from "../model/response
 import type { WatchedRevision } from "../model/results";
 import { JsonText, type NewValue } from "../model/values";
 import { QueueKeys } from "./queue-keys";
-import {
-  BOUND_FIELDS,
-  type Condition,
-  KEY_FIELDS,
-  PREFIX_FIELDS,
-  TXN_FIELDS,
-  type Txn,
-} from "./txn";
+import { type Condition, FIELD_ROLES, TXN_FIELDS, type Txn } from "./txn";
 import { validatedRevision, type WatchOptions } from "./watch";
 
 interface ScopedItem {
@@ -224,9 +217,10 @@ export class Scope {
     const full: Record<string, unknown> = {};
     for (const [name, field] of Object.entries(part)) {
       if (field === undefined) continue;
-      if (KEY_FIELDS.includes(name)) full[name] = this.fullKey(field);
-      else if (PREFIX_FIELDS.includes(name)) full[name] = this.fullPrefix(field);
-      else if (BOUND_FIELDS.includes(name)) full[name] = field && this.fullPrefix(field);
+      const role = FIELD_ROLES.get(name);
+      if (typeof role === "object") {
+        full[name] = role.isPrefix ? this.fullPrefix(field) : this.fullKey(field);
+      } else if (role === "bound") full[name] = field && this.fullPrefix(field);
       else if (!TXN_FIELDS.includes(name)) full[name] = field;
       else if (field instanceof JsonText) full[name] = this.fullPart(field, values);
       else full[name] = field.map((inner: object) => this.fullPart(inner, values));

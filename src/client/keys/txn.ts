@@ -1,5 +1,6 @@
 /** Transaction types, and their validation and JSON encoding. */
 
+import type { OperationName } from "../../model/operation-kinds";
 import { checkFields } from "../arguments/option-checks";
 import { type StandardSchema, validatedItem, validatedItems } from "../arguments/schema";
 import { storable } from "../arguments/storable";
@@ -85,12 +86,6 @@ export interface Txn {
 }
 
 export const TXN_FIELDS = ["if", "then", "else"];
-/** The fields of conditions and operations that name a key, and those that name a prefix. */
-export const KEY_FIELDS = ["key", "set", "touch", "increment", "delete", "get"];
-export const PREFIX_FIELDS = ["prefix", "delete_prefix", "list", "move", "to", "lookup"];
-/** The fields that narrow a prefix. An empty one is no bound. */
-export const BOUND_FIELDS = ["start", "end"];
-const READ_FIELDS = ["key", "get", "prefix", "list", "lookup"];
 const COMPARED_FIELDS = [
   "value",
   "encoding",
@@ -109,17 +104,62 @@ const CONDITION_FIELDS = [
   ...COMPARED_FIELDS,
   ...RELATIONS,
 ];
-/** The additional fields that each operation accepts. */
-const OPERATION_FIELDS: Readonly<Record<string, readonly string[]>> = {
-  set: ["value", "encoding", "lease", "ttlMs", "keepTtl", "ttl", "keep_ttl"],
-  touch: ["ttlMs", "ttl"],
-  increment: ["by", "ttlMs", "ttl"],
-  delete: [],
-  delete_prefix: [],
-  get: [],
-  list: ["limit", "keys_only"],
-  move: [...BOUND_FIELDS, "to", "limit", "strip", "lookup", "where", "value", "encoding"],
+
+/** A field that names keys. A namespace adds its prefix to it, and calls are ordered by it. */
+type KeyField = Omit<Access, "key">;
+const READS_KEY: KeyField = { isPrefix: false, isWrite: false };
+const WRITES_KEY: KeyField = { isPrefix: false, isWrite: true };
+const READS_PREFIX: KeyField = { isPrefix: true, isWrite: false };
+const WRITES_PREFIX: KeyField = { isPrefix: true, isWrite: true };
+/** A `bound` is a key that narrows a prefix, unless it is empty. A `plain` field names no key. */
+type FieldRole = KeyField | "bound" | "plain";
+
+type FieldOf<Union> = Union extends unknown ? Exclude<keyof Union, "key_encoding"> : never;
+/** The role of every field that `Operation` declares for the operation with this name. */
+type FieldRoles<Name extends OperationName> = {
+  readonly [Field in FieldOf<Extract<Operation, Record<Name, string>>>]: Field extends Name
+    ? KeyField
+    : FieldRole;
+} & { readonly encoding?: "plain" };
+
+/** The fields that each operation accepts. A field must have the same role in every row. */
+const OPERATIONS: { readonly [Name in OperationName]: FieldRoles<Name> } = {
+  set: {
+    set: WRITES_KEY,
+    value: "plain",
+    encoding: "plain",
+    lease: "plain",
+    ttlMs: "plain",
+    keepTtl: "plain",
+    ttl: "plain",
+    keep_ttl: "plain",
+  },
+  touch: { touch: WRITES_KEY, ttlMs: "plain", ttl: "plain" },
+  increment: { increment: WRITES_KEY, by: "plain", ttlMs: "plain", ttl: "plain" },
+  delete: { delete: WRITES_KEY },
+  delete_prefix: { delete_prefix: WRITES_PREFIX },
+  get: { get: READS_KEY },
+  list: { list: READS_PREFIX, limit: "plain", keys_only: "plain" },
+  move: {
+    move: WRITES_PREFIX,
+    start: "bound",
+    end: "bound",
+    to: WRITES_PREFIX,
+    limit: "plain",
+    strip: "plain",
+    lookup: READS_PREFIX,
+    where: "plain",
+    value: "plain",
+    encoding: "plain",
+  },
 };
+const OPERATION_NAMES = Object.keys(OPERATIONS) as OperationName[];
+/** The roles of the fields of conditions and operations. */
+export const FIELD_ROLES: ReadonlyMap<string, FieldRole> = new Map(
+  [{ key: READS_KEY, prefix: READS_PREFIX }, ...Object.values(OPERATIONS)].flatMap((row) =>
+    Object.entries<FieldRole>(row),
+  ),
+);
 
 /** Throws `invalid_request` for unknown fields. The node validates their values. */
 export function checkTxn(txn: unknown, path = "txn"): void {
@@ -146,13 +186,12 @@ function checkCondition(condition: unknown, path: string): void {
 
 function checkOperation(operation: unknown, path: string): void {
   const fields: Readonly<Record<string, unknown>> = Object(operation);
-  const kinds = Object.keys(OPERATION_FIELDS);
-  const kind = kinds.find((name) => fields[name] !== undefined);
+  const kind = OPERATION_NAMES.find((name) => fields[name] !== undefined);
   if (kind === undefined) {
-    checkFields(path, operation, [...kinds, ...TXN_FIELDS]);
+    checkFields(path, operation, [...OPERATION_NAMES, ...TXN_FIELDS]);
     checkTxn(operation, path);
   } else {
-    checkFields(path, operation, [kind, ...(OPERATION_FIELDS[kind] ?? []), "key_encoding"]);
+    checkFields(path, operation, [...Object.keys(OPERATIONS[kind]), "key_encoding"]);
   }
 }
 
@@ -163,9 +202,9 @@ export function txnAccesses(part: unknown): Access[] {
   const fields: Readonly<Record<string, unknown>> = Object(part);
   return Object.entries(fields).flatMap(([name, field]) => {
     if (TXN_FIELDS.includes(name)) return txnAccesses(field);
-    const isPrefix = PREFIX_FIELDS.includes(name);
-    if (typeof field !== "string" || !(isPrefix || KEY_FIELDS.includes(name))) return [];
-    const isWrite = !READ_FIELDS.includes(name);
+    const role = FIELD_ROLES.get(name);
+    if (typeof field !== "string" || typeof role !== "object") return [];
+    const { isPrefix, isWrite } = role;
     // A binary key is not compared with text, so it counts as every key.
     return fields.key_encoding ? prefixAccess("", isWrite) : { key: field, isPrefix, isWrite };
   });

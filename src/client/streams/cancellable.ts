@@ -1,5 +1,6 @@
 /** Helpers for async iterators that can be cancelled at any time. */
 
+import type { CallName } from "../arguments/option-checks";
 import type { StandardSchema } from "../arguments/schema";
 import type { Calls } from "../calls/calls";
 import { anySignal } from "../http/signals";
@@ -42,7 +43,7 @@ const disposable = <Item>(items: AsyncGenerator<Item, void, undefined>) =>
  */
 export function cancellable<Options extends ReconnectOptions, Item>(
   calls: Calls,
-  call: string,
+  call: CallName,
   options: Options,
   begin: (calls: Calls, options: Options) => AsyncGenerator<Item, void, undefined>,
 ): AsyncGenerator<Item, void, undefined> {

@@ -1,4 +1,5 @@
 import type { StoredCommand } from "../../codec/commands";
+import { isDelete } from "../../model/operation-kinds";
 import type { Txn } from "../../model/txn";
 import type { KvState } from "./kv-state";
 
@@ -14,7 +15,7 @@ function countInRanges(state: KvState, { failure, success }: Txn): number {
   for (const operation of failure.length === 0 ? success : [...success, ...failure]) {
     if (operation.op === "txn") count += countInRanges(state, operation);
     else if (operation.op === "move") count += operation.limit;
-    else if (operation.op === "delete" && operation.end !== null) {
+    else if (isDelete(operation) && operation.end !== null) {
       count += state.versions.count(operation, null).count;
     }
   }
@@ -33,7 +34,7 @@ export function mayFreeData(state: KvState, command: StoredCommand): boolean {
 const hasKeyToDelete = (state: KvState, { failure, success }: Txn): boolean =>
   [...success, ...failure].some((operation) => {
     if (operation.op === "txn") return hasKeyToDelete(state, operation);
-    if (operation.op !== "delete") return false;
+    if (!isDelete(operation)) return false;
     if (operation.end !== null) return state.versions.count(operation, null).count > 0;
     return state.currentVersion(state.versions.idOf(operation.key)) !== null;
   });

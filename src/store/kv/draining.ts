@@ -6,6 +6,7 @@
 import type { StoredCommand } from "../../codec/commands";
 import { fromLongForm } from "../../codec/single-key";
 import { SHORT_KEY_BYTES_MAX } from "../../model/limits";
+import { isDelete } from "../../model/operation-kinds";
 import type { Compare, Operation, PutOperation, Txn } from "../../model/txn";
 import { valueBytes } from "../../model/txn-summary";
 import type { KvState } from "./kv-state";
@@ -47,7 +48,9 @@ function isWorkerKey({ leases, versions }: KvState, { key, lease, value }: PutOp
 
 const removesKeys = ({ failure, success }: Txn): boolean =>
   [...success, ...failure].some((operation) =>
-    operation.op === "txn" ? removesKeys(operation) : ["delete", "move"].includes(operation.op),
+    operation.op === "txn"
+      ? removesKeys(operation)
+      : isDelete(operation) || operation.op === "move",
   );
 
 /** Returns the most that a transaction adds beyond `growthBytes` for each key that it removes. */
@@ -62,7 +65,7 @@ function measureExcess(
     if (operation.op === "txn") return measureExcess(state, operation, growthBytes, compares);
     const addedBytes = estimateOperation(state, operation, "data");
     if (operation.op === "move") return addedBytes - operation.limit * growthBytes;
-    if (operation.op !== "delete" || operation.end !== null) return addedBytes;
+    if (!isDelete(operation) || operation.end !== null) return addedBytes;
     const { key } = operation;
     const current = state.currentVersion(state.versions.idOf(key));
     // A consumer that has lost a race must get its failed condition, not a rejection.

@@ -6,14 +6,8 @@
 import type { StoredCommand } from "../../codec/commands";
 import { RESULT_EVICTION_LEVEL } from "../../model/levels";
 import { MOVE_BYTES_MAX } from "../../model/limits";
-import {
-  isKeyWrite,
-  KEEP_TTL,
-  type KeyWrite,
-  type MoveOperation,
-  type Operation,
-  type Txn,
-} from "../../model/txn";
+import { hasStoredResult, isKeyWrite, type KeyWrite } from "../../model/operation-kinds";
+import { KEEP_TTL, type MoveOperation, type Operation, type Txn } from "../../model/txn";
 import { valueBytes } from "../../model/txn-summary";
 import type { Key } from "../../model/types";
 import {
@@ -66,7 +60,7 @@ function countResultItems({ failure, success }: Txn): number {
   const count = (branch: readonly Operation[]) =>
     branch.reduce((sum, operation) => {
       if (operation.op === "txn") return sum + 1 + countResultItems(operation);
-      return operation.op === "increment" || operation.op === "touch" ? sum + 1 : sum;
+      return hasStoredResult(operation) ? sum + 1 : sum;
     }, 0);
   return Math.max(count(success), count(failure));
 }
@@ -99,7 +93,7 @@ export function estimateOperation(state: KvState, operation: Operation, scope: S
   if (isKeyWrite(operation)) {
     return estimateValue(state, operation, scope) + estimateTtl(state, operation);
   }
-  if (operation.op !== "txn") return 0;
+  if (operation.op === "range" || operation.op === "delete") return 0;
   const sum = (branch: readonly Operation[]) =>
     branch.reduce((bytes, one) => bytes + estimateOperation(state, one, scope), 0);
   return Math.max(sum(operation.success), sum(operation.failure));
@@ -125,6 +119,8 @@ function estimateValue(state: KvState, write: KeyWrite, scope: Scope): number {
   if (write.op === "put" && write.value !== null) {
     return estimatePut(state, key, valueBytes(write.value), scope);
   }
+  // The other writes keep the value.
+  write.op satisfies "put" | "touch";
   return scope === "data" ? 0 : measureKey(state, key);
 }
 

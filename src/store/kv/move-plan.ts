@@ -8,8 +8,9 @@
 
 import type { Sliced } from "../../base/sliced";
 import { KEY_BYTES_MAX, MOVE_BYTES_MAX, MOVE_SKIPS_MAX } from "../../model/limits";
+import { isDelete, isKeyWrite } from "../../model/operation-kinds";
 import { SpanSet } from "../../model/span-set";
-import { isKeyWrite, type MoveOperation, type Operation } from "../../model/txn";
+import type { MoveOperation, Operation } from "../../model/txn";
 import { valueBytes } from "../../model/txn-summary";
 import { type Key, NO_LEASE, type Revision } from "../../model/types";
 import type { ItemFields } from "./item-bytes";
@@ -54,7 +55,7 @@ export class MovePlanner {
     this.#state = state;
     this.#before = before;
     for (const step of steps) {
-      if (step.op === "delete") this.#written.add(step);
+      if (isDelete(step)) this.#written.add(step);
       else if (isKeyWrite(step)) this.#written.add({ key: step.key, end: null });
     }
   }

@@ -8,11 +8,11 @@ import { assert } from "../../base/assert";
 import type { Sliced } from "../../base/sliced";
 import { type ValueSlice, valueInPlace } from "../../codec/commands";
 import { WRITE_ONCE_LEVEL } from "../../model/levels";
+import { isDelete, isKeyWrite, OPERATION_KINDS } from "../../model/operation-kinds";
 import { SpanSet } from "../../model/span-set";
 import {
   type Compare,
   type IncrementOperation,
-  isKeyWrite,
   isWithin,
   KEEP_TTL,
   type KeySpan,
@@ -256,7 +256,7 @@ export class TxnApplier {
     return this.#steps.some((step) => {
       if (isKeyWrite(step)) return isWithin(step.key, span);
       if (step.op === "move" && overlaps(spanOfPrefix(step.to), span)) return true;
-      return step.op !== "range" && overlaps(step, span);
+      return OPERATION_KINDS[step.op].effect !== "none" && overlaps(step, span);
     });
   }
 
@@ -278,7 +278,7 @@ function writesKeyTwice(steps: readonly Step[]): boolean {
   const keys = steps.flatMap((step) => (isKeyWrite(step) ? [step.key] : []));
   if (keys.length > 1 && new Set(keys).size < keys.length) return true;
   const deleted = new SpanSet();
-  for (const step of steps) if (step.op === "delete") deleted.add(step);
+  for (const step of steps) if (isDelete(step)) deleted.add(step);
   return keys.some((key) => deleted.has(key));
 }
 

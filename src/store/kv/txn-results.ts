@@ -14,11 +14,17 @@ import type {
   TxnBranch,
   TxnResult,
 } from "../../model/command";
+import {
+  hasStoredResult,
+  isDelete,
+  isKeyWrite,
+  OPERATION_KINDS,
+  type StoredResultOperation,
+} from "../../model/operation-kinds";
 import { findSingleWrite, isNegated } from "../../model/single-key";
 import { SpanSet } from "../../model/span-set";
 import type {
   DeleteOperation,
-  IncrementOperation,
   KeySpan,
   MovedKey,
   Operation,
@@ -26,7 +32,6 @@ import type {
   PutOperation,
   RangeOperation,
   RangeQuery,
-  TouchOperation,
   Txn,
 } from "../../model/txn";
 import { type Key, type Revision, revision } from "../../model/types";
@@ -110,17 +115,24 @@ function storedResults(txn: Txn, { path, returned }: TxnDecision): TxnResult["re
   const steps = stepsOf(txn, parseBranch(txn, path[Symbol.iterator]()));
   if (!steps.every(hasStoredResult)) return null;
   const numbers = returned.values();
-  const flat = steps.map((step) => storedResult(step, take(numbers)));
+  const flat = steps.map((step) => STORED_NUMBERS[step.op].toResult(take(numbers)));
   return nestResults(txn, path[Symbol.iterator](), flat.values()).results;
 }
 
-const hasStoredResult = (step: Step): step is TouchOperation | IncrementOperation =>
-  step.op === "touch" || step.op === "increment";
+interface StoredNumber {
+  toResult(value: number): OperationResult;
+  /** Whether the operation left its key unchanged. */
+  isSkipped(value: number | undefined): boolean;
+}
 
-const storedResult = (
-  { op }: TouchOperation | IncrementOperation,
-  value: number,
-): OperationResult => (op === "touch" ? { op, touched: value === 1 } : { op, value });
+/** What the cached number of each operation means. */
+const STORED_NUMBERS: Readonly<Record<StoredResultOperation["op"], StoredNumber>> = {
+  touch: {
+    toResult: (value) => ({ op: "touch", touched: value === 1 }),
+    isSkipped: (value) => value !== 1,
+  },
+  increment: { toResult: (value) => ({ op: "increment", value }), isSkipped: () => false },
+};
 
 /**
  * Turns the stored result of a transaction, which may come from another node, into the one that its
@@ -290,14 +302,13 @@ export class StepReader {
     this.view = view;
     this.stored = stored;
     this.#before = before;
-    this.#writesLeft = steps.filter(({ op }) => op !== "range").length;
-    this.#deletesLeft = steps.filter(({ op }) => op === "delete").length;
+    this.#writesLeft = steps.filter(({ op }) => OPERATION_KINDS[op].effect !== "none").length;
+    this.#deletesLeft = steps.filter(isDelete).length;
     const { changes, returned = NONE } = stored;
-    const puts = steps.filter(({ op }) => op === "put");
-    const updates = steps
+    const skipped = steps
       .filter(hasStoredResult)
-      .filter(({ op }, at) => op === "increment" || returned[at] === 1);
-    this.#deletedLeft = changes - puts.length - updates.length;
+      .filter(({ op }, at) => STORED_NUMBERS[op].isSkipped(returned[at]));
+    this.#deletedLeft = changes - steps.filter(isKeyWrite).length + skipped.length;
     this.#returned = returned.values();
     this.#steps = steps;
     this.#plans = steps.some(({ op }) => op === "move") ? null : NONE.values();
@@ -316,7 +327,7 @@ export class StepReader {
         return yield* this.#delete(step);
       case "touch":
       case "increment": {
-        const result = storedResult(step, take(this.#returned));
+        const result = STORED_NUMBERS[step.op].toResult(take(this.#returned));
         this.#addWrite({ key: step.key, end: null });
         return () => result;
       }

@@ -4,8 +4,9 @@ import { fromBase64, latin1Bytes, toBase64 } from "../../../base/bytes";
 import type { CommitInfo, TxnResult } from "../../../model/command";
 import { invalidRequest } from "../../../model/errors";
 import { bytesToKey, textOfKey } from "../../../model/key";
+import { isKeyWrite } from "../../../model/operation-kinds";
 import type { HistoryResponse } from "../../../model/request";
-import { isKeyWrite, type Operation, type OperationResult, type Txn } from "../../../model/txn";
+import type { Operation, OperationResult, Txn } from "../../../model/txn";
 import type { Key, KeyValue, Revision, Value } from "../../../model/types";
 import { keyFromText } from "../../service/validation";
 

@@ -6,6 +6,7 @@ import { utf8Bytes } from "../../../base/bytes";
 import { splitJson } from "../../../base/json/parts";
 import { invalidRequest, RequestError } from "../../../model/errors";
 import { LIST_ITEMS_MAX, TXN_DEPTH_MAX } from "../../../model/limits";
+import type { OperationName } from "../../../model/operation-kinds";
 import type { JsonTree, StrictJson } from "../../../model/strict-json";
 import {
   type Compare,
@@ -31,19 +32,36 @@ interface BodyNode {
   readonly path: string;
 }
 type FieldSources = ReadonlyMap<string, string>;
+type OperationBody<Name extends OperationName> = Static<(typeof OPERATION_BODIES)[Name]>;
 
 const txnCheck = TypeCompiler.Compile(TxnBody);
 const conditionCheck = TypeCompiler.Compile(ConditionBody);
-const operationChecks = {
-  set: TypeCompiler.Compile(OPERATION_BODIES.set),
-  touch: TypeCompiler.Compile(OPERATION_BODIES.touch),
-  increment: TypeCompiler.Compile(OPERATION_BODIES.increment),
-  delete: TypeCompiler.Compile(OPERATION_BODIES.delete),
-  delete_prefix: TypeCompiler.Compile(OPERATION_BODIES.delete_prefix),
-  get: TypeCompiler.Compile(OPERATION_BODIES.get),
-  list: TypeCompiler.Compile(OPERATION_BODIES.list),
-  move: TypeCompiler.Compile(OPERATION_BODIES.move),
-} satisfies Record<keyof typeof OPERATION_BODIES, unknown>;
+/** The first of these fields that an operation has decides its kind. */
+const OPERATION_READERS = Object.entries({
+  set: validating(OPERATION_BODIES.set, readSet),
+  touch: validating(OPERATION_BODIES.touch, readTouch),
+  increment: validating(OPERATION_BODIES.increment, readIncrement),
+  move: validating(OPERATION_BODIES.move, readMove),
+  delete: validating(OPERATION_BODIES.delete, (part, body) =>
+    deleteOf(keySpan(part, body.delete, body.key_encoding)),
+  ),
+  delete_prefix: validating(OPERATION_BODIES.delete_prefix, (part, body) =>
+    deleteOf(prefixSpan(part, body.delete_prefix, body.key_encoding)),
+  ),
+  get: validating(OPERATION_BODIES.get, (part, body) =>
+    rangeOf(keySpan(part, body.get, body.key_encoding), 0, false),
+  ),
+  list: validating(OPERATION_BODIES.list, readList),
+} satisfies Record<OperationName, unknown>);
+
+/** Returns a reader that validates its input first. */
+function validating<Schema extends TSchema>(
+  schema: Schema,
+  read: (part: BodyNode, body: Static<Schema>) => Operation,
+): (part: BodyNode) => Operation {
+  const check = TypeCompiler.Compile(schema);
+  return (part) => read(part, validate(check, part));
+}
 
 /** Throws `invalid_request` with the path of the invalid field. */
 export const readTxn = ({ parsed, text }: StrictJson, operationsMax: number): Txn =>
@@ -86,28 +104,7 @@ class TxnReader {
       throw invalidRequest(`a branch may have at most ${this.operationsMax} operations`);
     }
     const names = typeof part.parsed === "object" ? Object.keys(part.parsed ?? {}) : [];
-    if (names.includes("set")) return readSet(part);
-    if (names.includes("touch")) return readTouch(part);
-    if (names.includes("increment")) return readIncrement(part);
-    if (names.includes("move")) return readMove(part);
-    if (names.includes("delete")) {
-      const { delete: key, key_encoding } = validate(operationChecks.delete, part);
-      return { op: "delete", ...keySpan(part, key, key_encoding), wantsPrevious: false };
-    }
-    if (names.includes("delete_prefix")) {
-      const { delete_prefix: prefix, key_encoding } = validate(operationChecks.delete_prefix, part);
-      return { op: "delete", ...prefixSpan(part, prefix, key_encoding), wantsPrevious: false };
-    }
-    if (names.includes("get")) {
-      const { get: key, key_encoding } = validate(operationChecks.get, part);
-      return { op: "range", ...keySpan(part, key, key_encoding), options: rangeOptions(0, false) };
-    }
-    if (names.includes("list")) {
-      const body = validate(operationChecks.list, part);
-      const { key_encoding, keys_only = false, limit = LIST_ITEMS_MAX, list: prefix } = body;
-      const options = rangeOptions(limit, keys_only);
-      return { op: "range", ...prefixSpan(part, prefix, key_encoding), options };
-    }
+    for (const [name, read] of OPERATION_READERS) if (names.includes(name)) return read(part);
     if (names.some((name) => name === "if" || name === "then" || name === "else")) {
       return { op: "txn", ...this.read(part, depth + 1) };
     }
@@ -116,11 +113,18 @@ class TxnReader {
   }
 }
 
-const rangeOptions = (limit: number, keysOnly: boolean) =>
-  ({ limit, revision: 0, keysOnly, countOnly: false }) as const;
+const deleteOf = (span: KeySpan): Operation => ({ op: "delete", ...span, wantsPrevious: false });
 
-function readSet(part: BodyNode): Operation {
-  const body = validate(operationChecks.set, part);
+function rangeOf(span: KeySpan, limit: number, keysOnly: boolean): Operation {
+  return { op: "range", ...span, options: { limit, revision: 0, keysOnly, countOnly: false } };
+}
+
+function readList(part: BodyNode, body: OperationBody<"list">): Operation {
+  const { key_encoding, keys_only = false, limit = LIST_ITEMS_MAX, list } = body;
+  return rangeOf(prefixSpan(part, list, key_encoding), limit, keys_only);
+}
+
+function readSet(part: BodyNode, body: OperationBody<"set">): Operation {
   const { encoding, key_encoding, lease, set } = body;
   const { key } = keySpan(part, set, key_encoding);
   const value = readValue(part, fieldSources(part).get("value") ?? "", encoding);
@@ -128,21 +132,20 @@ function readSet(part: BodyNode): Operation {
   return { op: "put", key, value, lease: parseLease(part, lease), ttl, wantsPrevious: false };
 }
 
-function readTouch(part: BodyNode): Operation {
-  const { key_encoding, touch, ttl } = validate(operationChecks.touch, part);
+function readTouch(part: BodyNode, body: OperationBody<"touch">): Operation {
+  const { key_encoding, touch, ttl } = body;
   const { key } = keySpan(part, touch, key_encoding);
   return { op: "touch", key, ttlMs: withPath(part, () => readTtlMs(ttl)) };
 }
 
-function readIncrement(part: BodyNode): Operation {
-  const { by = 1, increment, key_encoding, ttl } = validate(operationChecks.increment, part);
+function readIncrement(part: BodyNode, body: OperationBody<"increment">): Operation {
+  const { by = 1, increment, key_encoding, ttl } = body;
   const { key } = keySpan(part, increment, key_encoding);
   const ttlMs = ttl === undefined ? null : withPath(part, () => readTtlMs(ttl));
   return { op: "increment", key, by, ttlMs };
 }
 
-function readMove(part: BodyNode): Operation {
-  const body = validate(operationChecks.move, part);
+function readMove(part: BodyNode, body: OperationBody<"move">): Operation {
   const { end = "", limit, lookup, move, start = "", strip = 0, to } = body;
   const read = (text: string): Key => prefixSpan(part, text, body.key_encoding).key;
   const prefix = read(move);

@@ -1,6 +1,7 @@
 /** Request and response schemas of `POST /v1/txn`. */
 import { type SchemaOptions, type TSchema, Type } from "@sinclair/typebox";
 import { LIST_ITEMS_MAX, MOVE_KEYS_MAX, TXN_OPERATIONS_MAX } from "../../../model/limits";
+import type { OperationName } from "../../../model/operation-kinds";
 import {
   Count,
   JsonValue,
@@ -129,7 +130,7 @@ export const OPERATION_BODIES = {
     },
     noExtraProperties,
   ),
-};
+} satisfies Record<OperationName, TSchema>;
 
 const txnSchema = <Condition extends TSchema, Operation extends TSchema>(
   condition: Condition,
@@ -164,30 +165,6 @@ export const TxnDescription = txnSchema(ConditionBody, OperationDescription, {
   ],
 });
 
-const SetResult = responseObject(
-  { key: Key, key_encoding: KeyEncoding, version: Count },
-  "The result of `set`.",
-);
-const TouchResult = responseObject(
-  { key: Key, key_encoding: KeyEncoding, touched: Type.Boolean() },
-  "The result of `touch`. `touched` is false if the key is absent.",
-);
-const IncrementResult = responseObject(
-  { key: Key, key_encoding: KeyEncoding, value: Type.Integer() },
-  "The result of `increment`: the new value.",
-);
-const DeleteResult = responseObject(
-  { deleted: Count },
-  "The result of `delete` or `delete_prefix`: how many keys were deleted.",
-);
-const GetResult = responseObject(
-  { item: OrNull(KeyValueAnswer) },
-  "The result of `get`; null if the key is absent.",
-);
-const ListResult = responseObject(
-  { items: Type.Array(ListedKey), more: Type.Boolean() },
-  "The result of `list`. `more` is true if the limit left keys out.",
-);
 const encodingOf = (field: string) =>
   Type.Optional(
     Type.Literal("base64", { description: `Present if \`${field}\` is base64-encoded bytes.` }),
@@ -198,33 +175,47 @@ const MovedKey = named("MovedKey", "A key that was moved, under its new name.", 
   from_encoding: encodingOf("from"),
   lookup: Type.Optional(KeyValueAnswer),
 });
-const MoveResult = responseObject(
-  { moved: Type.Array(MovedKey), next: OrNull(Type.String()), next_encoding: encodingOf("next") },
-  "The result of `move`. `next` is the first key that it did not examine, or null.",
-);
-const NestedTxnResult = responseObject(
-  {
-    succeeded: Type.Boolean(),
-    results: Type.Array(Type.Unknown({ [TYPE_NAME]: "OperationAnswer" })),
-  },
-  "The result of a nested transaction.",
-);
-const OperationAnswer = Type.Union(
-  [
-    SetResult,
-    TouchResult,
-    IncrementResult,
-    DeleteResult,
-    GetResult,
-    ListResult,
-    MoveResult,
-    NestedTxnResult,
-  ],
-  {
-    [TYPE_NAME]: "OperationAnswer",
-    description: "The result of an operation. Only the fields of its kind are present.",
-  },
-);
+const OPERATION_RESULTS = {
+  set: responseObject(
+    { key: Key, key_encoding: KeyEncoding, version: Count },
+    "The result of `set`.",
+  ),
+  touch: responseObject(
+    { key: Key, key_encoding: KeyEncoding, touched: Type.Boolean() },
+    "The result of `touch`. `touched` is false if the key is absent.",
+  ),
+  increment: responseObject(
+    { key: Key, key_encoding: KeyEncoding, value: Type.Integer() },
+    "The result of `increment`: the new value.",
+  ),
+  delete: responseObject(
+    { deleted: Count },
+    "The result of `delete` or `delete_prefix`: how many keys were deleted.",
+  ),
+  get: responseObject(
+    { item: OrNull(KeyValueAnswer) },
+    "The result of `get`; null if the key is absent.",
+  ),
+  list: responseObject(
+    { items: Type.Array(ListedKey), more: Type.Boolean() },
+    "The result of `list`. `more` is true if the limit left keys out.",
+  ),
+  move: responseObject(
+    { moved: Type.Array(MovedKey), next: OrNull(Type.String()), next_encoding: encodingOf("next") },
+    "The result of `move`. `next` is the first key that it did not examine, or null.",
+  ),
+  txn: responseObject(
+    {
+      succeeded: Type.Boolean(),
+      results: Type.Array(Type.Unknown({ [TYPE_NAME]: "OperationAnswer" })),
+    },
+    "The result of a nested transaction.",
+  ),
+} satisfies Record<Exclude<OperationName, "delete_prefix"> | "txn", TSchema>;
+const OperationAnswer = Type.Union(Object.values(OPERATION_RESULTS), {
+  [TYPE_NAME]: "OperationAnswer",
+  description: "The result of an operation. Only the fields of its kind are present.",
+});
 
 export const TxnAnswer = named(
   "TxnAnswer",
