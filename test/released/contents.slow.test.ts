@@ -199,7 +199,8 @@ async function watchedChanges({ expected, send }: Opened): Promise<object[]> {
 /** What each release reports for the directories in `named`. */
 const NAMED_CLUSTER_IDS = [
   ["1af1e7d", "5193326b773e9e622ced44b15744b677"],
-  ["4238fe7", "afd6f9a4ec7f1f3fca0fe59f378e3046"],
+  ["4238fe7", "05cc708350c7110a0482bc7b5c1c9188"],
+  ["1a09a4d", "90ac734e21d6f7dc6f63704a8a66b938"],
 ] as const;
 const NAMED_MEMBERS = { ids: { a: 1, b: 4, c: 3 }, removed: [2] };
 const NAMED_ITEMS = [

@@ -1,6 +1,6 @@
 /**
  * Nodes compare state hashes, and a node whose hash differs from the majority's stops. A rolling
- * upgrade therefore needs the hashes of the previous release. The code of 4238fe7 computes the
+ * upgrade therefore needs the hashes of the previous release. The code of 1a09a4d computes the
  * expected values from the same archives: never update them from the current code.
  */
 import { describe, expect, test } from "bun:test";
@@ -49,18 +49,27 @@ const HASHES: Record<Release, Hashes> = {
   },
   "4238fe7": {
     nodes: [
-      ["132 2bfc5a520d6c6d6e e4220f81850da6fc", "262 1ee168f574163c7b c7cd4edbdb6ac419"],
-      ["132 2bfc5a520d6c6d6e e4220f81850da6fc", "262 1ee168f574163c7b c7cd4edbdb6ac419"],
-      ["132 2bfc5a520d6c6d6e e4220f81850da6fc", "259 416b76ad713a555a c7cd4edbdb6ac419"],
+      ["133 3116dd961e8bcb7f f92757f259deff35", "256 686ad3041feb5d17 a8bee00e635f8941"],
+      ["133 3116dd961e8bcb7f f92757f259deff35", "256 686ad3041feb5d17 a8bee00e635f8941"],
+      ["133 3116dd961e8bcb7f f92757f259deff35", "253 54193144388dce1a a8bee00e635f8941"],
     ],
-    restored: "1000000259 fef36a680fb67072 46579146d11af022",
+    restored: "1000000253 8555df7fba72ce02 dc4a4a1944cace08",
+  },
+  "1a09a4d": {
+    nodes: [
+      ["128 8322bdc23de9c00b 75b088b1dea86154", "248 97c15bda301591d5 ba7d0af3596c7c74"],
+      ["128 8322bdc23de9c00b 75b088b1dea86154", "248 97c15bda301591d5 ba7d0af3596c7c74"],
+      ["128 8322bdc23de9c00b 75b088b1dea86154", "245 ffa69a107c3573c8 ba7d0af3596c7c74"],
+    ],
+    restored: "1000000245 9c3b097bc7eccf10 700c0d983b9db05d",
   },
 };
 /** The named clusters have no snapshot. `b` has replaced itself, and so has a new ID. */
 const NAMED_IDS = { a: 1, b: 4, c: 3 };
 const NAMED_HASHES = [
   ["1af1e7d", "7 d245d29f26929a92 7111842584f699c3"],
-  ["4238fe7", "6 eff6a7671e258d15 7111842584f699c3"],
+  ["4238fe7", "7 248b16e978d7dedc 7111842584f699c3"],
+  ["1a09a4d", "5 78d795f0e677f835 7111842584f699c3"],
 ] as const;
 
 const hashesOf = ({ projection }: OpenedStore): string =>

@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { createClient } from "../../../src/client";
 import { startServer } from "../../../src/program/embedded";
 import { completedPrograms } from "../../client/model/random-programs";
+import { RELEASES } from "../../released/releases";
 import { seededRandom } from "../../support/seeded-random";
 import { TEST_MS_MAX } from "../../support/timeouts";
 import { checkOutVersion, hasVersion } from "../harness/earlier-version";
@@ -13,7 +14,7 @@ const count = Number(process.env.PROGRAMS ?? 10);
 const firstSeed = seededRandom("programs of releases").seed * 1000;
 
 /** The releases that have `transact`. */
-for (const release of ["1af1e7d", "4238fe7"]) {
+for (const release of RELEASES.slice(2)) {
   test.skipIf(!hasVersion(release))(
     `the programs that complete with the client of ${release} still complete`,
     async () => {

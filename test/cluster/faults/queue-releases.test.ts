@@ -2,6 +2,7 @@
 import { expect, test } from "bun:test";
 import { rmSync } from "node:fs";
 import { type Client, createClient } from "../../../src/client";
+import { RELEASES } from "../../released/releases";
 import { EVENT_MS_MAX, TEST_MS_MAX } from "../../support/timeouts";
 import { type Cluster, withCluster } from "../harness/cluster";
 import { balsa } from "../harness/command";
@@ -177,7 +178,7 @@ async function sharePostponedJobs(old: Client, current: Client): Promise<void> {
   expect(await old.queue("q").counts()).toEqual({ ready: 0, delayed: 0, active: 0, dead: 0 });
 }
 
-for (const release of [RELEASE, "4238fe7"]) {
+for (const release of RELEASES.slice(RELEASES.indexOf(RELEASE))) {
   test.skipIf(!hasVersion(release))(
     `workers and nodes of ${release} run the jobs that a current worker postpones`,
     async () => {

@@ -1,5 +1,5 @@
 /** Tests a rolling upgrade from an earlier version under load. */
-import { afterAll, beforeAll, expect, test } from "bun:test";
+import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { rmSync } from "node:fs";
 import { join } from "node:path";
 import {
@@ -9,6 +9,7 @@ import {
   isClientError,
 } from "../../../src/client";
 import { increment } from "../../client/keys/counter";
+import { RELEASES } from "../../released/releases";
 import { type SeededRandom, seededRandom } from "../../support/seeded-random";
 import { EVENT_MS_MAX } from "../../support/timeouts";
 import { sameContents, writeBulk } from "../harness/bulk";
@@ -39,16 +40,14 @@ const LOAD_BETWEEN_MS = 1_500;
 let version = "";
 let versionWithLeases = "";
 let versionWithTtls = "";
-let versionWithFixedTimers = "";
 beforeAll(() => {
   if (!canRun) return;
   version = checkOutVersion(RELEASED);
   versionWithLeases = checkOutVersion(WITH_LEASES);
   versionWithTtls = checkOutVersion(WITH_TTLS);
-  versionWithFixedTimers = checkOutVersion(WITH_FIXED_TIMERS);
 });
 afterAll(() => {
-  for (const folder of [version, versionWithLeases, versionWithTtls, versionWithFixedTimers]) {
+  for (const folder of [version, versionWithLeases, versionWithTtls]) {
     rmSync(folder, { recursive: true, force: true });
   }
 });
@@ -465,32 +464,38 @@ test.skipIf(!canRun)(`nodes of ${WITH_TTLS} and of this version exchange snapsho
   withCluster({ flags, version: versionWithTtls }, exchangeSnapshots),
 );
 
-test.skipIf(!canRun)(`a cluster mixed with ${WITH_FIXED_TIMERS} fails over and is upgraded`, () =>
-  withCluster({ flags, version: versionWithFixedTimers }, async (cluster) => {
-    const upgrade = async () => {
-      // Node 3 is old and node 1 is new, so two old, two new and a mixed pair each elect a leader.
-      for (const upgraded of [1, 2]) {
-        await restartAs(cluster, upgraded);
-        for (const leader of [1, 3]) {
-          await leadFor(cluster, leader);
-          await cluster.failOver();
-        }
-        await expectEqualHashes(cluster);
-      }
-      await restartAs(cluster, 2, versionWithFixedTimers);
-      for (const id of [2, 3]) await restartAs(cluster, id);
-      await leadFor(cluster, 3);
-    };
-    await whileServing(cluster, () => whileCoordinating(cluster, upgrade));
-    await cluster.caughtUp();
-    await sameContents(cluster);
-    await expectEqualHashes(cluster);
-  }),
-);
+describe.skipIf(!canRun).each([WITH_FIXED_TIMERS, RELEASES.at(-1)])("from %s", (release) => {
+  let released = "";
+  beforeAll(() => {
+    released = checkOutVersion(release);
+  });
+  afterAll(() => rmSync(released, { recursive: true, force: true }));
 
-test.skipIf(!canRun)(`nodes of ${WITH_FIXED_TIMERS} and of this version exchange snapshots`, () =>
-  withCluster({ flags, version: versionWithFixedTimers }, exchangeSnapshots),
-);
+  test("a mixed cluster fails over and is upgraded", () =>
+    withCluster({ flags, version: released }, async (cluster) => {
+      const upgrade = async () => {
+        // Node 3 is old and node 1 is new, so two old, two new and a mixed pair each elect a leader.
+        for (const upgraded of [1, 2]) {
+          await restartAs(cluster, upgraded);
+          for (const leader of [1, 3]) {
+            await leadFor(cluster, leader);
+            await cluster.failOver();
+          }
+          await expectEqualHashes(cluster);
+        }
+        await restartAs(cluster, 2, released);
+        for (const id of [2, 3]) await restartAs(cluster, id);
+        await leadFor(cluster, 3);
+      };
+      await whileServing(cluster, () => whileCoordinating(cluster, upgrade));
+      await cluster.caughtUp();
+      await sameContents(cluster);
+      await expectEqualHashes(cluster);
+    }));
+
+  test("old and new nodes exchange snapshots", () =>
+    withCluster({ flags, version: released }, exchangeSnapshots));
+});
 
 test.skipIf(!canRun)("a lock request that is retried on the other version keeps its place", () =>
   withCluster({ flags, version: versionWithLeases }, async (cluster) => {
