@@ -3,12 +3,14 @@
  * for the tests in `test/released`. The checkout must have its dependencies installed, and the same
  * layout of `src` as this tree.
  *
- * - `<name>.program.txt` uses every export of the package. Every release keeps its file.
+ * - `<name>.program.txt` has the statements that earlier releases lack. Together with their files,
+ *   it uses every export of the package.
  * - `surface.txt` lists the routes, fields, commands, flags, codes, metrics and chart values. It
  *   replaces the list of the previous release, unless `--types-only` is given.
  */
 import { join, resolve } from "node:path";
 import { parseArgs } from "node:util";
+import { RELEASES, type Release, releasedStatements } from "../test/released/releases";
 import { readEntries } from "./released/compiler";
 import { declaredFacts } from "./released/declared-facts";
 import { isInternalMember } from "./released/internal-types";
@@ -34,7 +36,11 @@ async function write(file: string, lines: readonly string[]): Promise<void> {
 
 const root = resolve(checkout);
 const { lines, rejected } = await generateProgram(readEntries(root), isInternalMember);
-await write(`${name}.program.txt`, lines);
+// A release that is recorded again is already in the list.
+const position = RELEASES.indexOf(name as Release);
+const earlier = position === -1 ? RELEASES : RELEASES.slice(0, position);
+const added = new Set(lines).difference(new Set(releasedStatements(earlier)));
+await write(`${name}.program.txt`, [...added]);
 console.log(`left out ${rejected.size} generated statements that the release itself rejects`);
 if (values.verbose) for (const [line, error] of rejected) console.log(`${line}\n  ${error}`);
 if (!values["types-only"]) {

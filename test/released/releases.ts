@@ -7,11 +7,11 @@ import { join } from "node:path";
 export const RELEASES = ["30e57bf", "4782e54", "1af1e7d", "4238fe7", "1a09a4d"] as const;
 export type Release = (typeof RELEASES)[number];
 
-/** The statements of the typed programs of all releases, each once. */
-export function releasedStatements(): string[] {
+/** The statements of the typed programs. A release's file has only those that it added. */
+export function releasedStatements(releases: readonly Release[] = RELEASES): string[] {
   const read = (release: Release) =>
     readFileSync(join(import.meta.dir, `${release}.program.txt`), "utf8");
-  return [...new Set(RELEASES.flatMap((release) => read(release).trim().split("\n")))];
+  return releases.flatMap((release) => read(release).split("\n")).filter((line) => line !== "");
 }
 
 /**

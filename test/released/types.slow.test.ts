@@ -23,6 +23,11 @@ test("the programs of all releases compile", async () => {
   expect([...(await compile(readEntries(projectRoot), releasedStatements()))]).toEqual([]);
 });
 
+test("each statement is stored once", () => {
+  const statements = releasedStatements();
+  expect(statements).toHaveLength(new Set(statements).size);
+});
+
 describe("a generated program", () => {
   const LIBRARY = `
     export interface Options { wait?: number | string; mode?: "fast" | "safe" | undefined }
