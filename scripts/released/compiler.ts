@@ -10,9 +10,16 @@ export type Entries = Readonly<Record<string, string>>;
 const ROOT = join(import.meta.dir, "../..");
 /** The settings of a strict application. */
 const SETTINGS = {
-  ...{ strict: true, exactOptionalPropertyTypes: true, noEmit: true, skipLibCheck: true },
-  ...{ target: "ESNext", module: "ESNext", moduleResolution: "bundler", lib: ["ESNext"] },
-  ...{ types: ["bun-types"], typeRoots: [join(ROOT, "node_modules")] },
+  strict: true,
+  exactOptionalPropertyTypes: true,
+  noEmit: true,
+  skipLibCheck: true,
+  target: "ESNext",
+  module: "ESNext",
+  moduleResolution: "bundler",
+  lib: ["ESNext"],
+  types: ["bun-types"],
+  typeRoots: [join(ROOT, "node_modules")],
 };
 
 /** `a<Type>()` is some value of a type, and `Sample` is the argument of every generic type. */

@@ -206,7 +206,11 @@ class TypeReader {
     const known = this.#shapes.get(exported ?? type.id);
     if (known) return known;
     const shape: ObjectShape = {
-      ...{ kind: "object", name: exported, members: [], calls: [], values: [] },
+      kind: "object",
+      name: exported,
+      members: [],
+      calls: [],
+      values: [],
       isSealed:
         Boolean((symbol?.flags ?? 0) & SymbolFlags.Class) || visible.length < properties.length,
     };

@@ -116,7 +116,6 @@ function toEnrollmentSetup(
   const list = createLister(config, { ...runtime, environment: process.env });
   return {
     ...config,
-    timing: config.timing,
     token: readToken(),
     settings: { abandonedClusters, mustFound, pinnedCluster, restoreFile },
     backups: {
