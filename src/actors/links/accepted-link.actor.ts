@@ -8,6 +8,7 @@ import { type AcceptanceEffect, acceptanceMachine } from "../../machines/links/a
 import type { Hello, Refusal } from "../../model/messages";
 import type { Address } from "../../model/types";
 import { hostMachine, type MachineHost } from "../runtime/machine-host";
+import { Backlog } from "./backlog";
 import { FramedStream, type FrameHandlers } from "./framed-stream";
 import { answerInquiry, type InquiryHandler } from "./inquiries";
 import type { LinkEnvironment } from "./link-environment";
@@ -40,10 +41,8 @@ export class AcceptedLink implements FrameHandlers {
   private peer: Hello | null = null;
   /** Whether the machine has requested a `bytes.received` event. */
   private reportsNextBytes = false;
-  /** When this side last sent a hello or pong, or null before the handshake. */
-  private respondedMs: number | null = null;
-  /** When a chunk last began with a new frame, or the bytes since then were last reported. */
-  private unreportedSinceMs = 0;
+  /** Null until this side has accepted the handshake. */
+  private backlog: Backlog | null = null;
   /** A connection that begins with an inquiry never becomes a link. */
   private isInquiry = false;
 
@@ -82,13 +81,15 @@ export class AcceptedLink implements FrameHandlers {
 
   onBytes(count: number): void {
     this.bandwidth.onChunk(count, this.stream.isWithinFrame);
-    this.reportBacklog();
-    if (!this.reportsNextBytes) return;
-    this.reportsNextBytes = false;
-    this.machine.send({ type: "bytes.received" });
+    if (this.reportsNextBytes) {
+      this.reportsNextBytes = false;
+      this.machine.send({ type: "bytes.received" });
+    }
+    this.checkBacklog(count);
   }
 
   onFrame(type: FrameType, body: Uint8Array): void {
+    this.backlog?.onFrameCompleted();
     if (this.peer === null) this.onHandshakeFrame(type, body);
     else if (type === "message") this.handlers.onMessage(this.peer, body);
     else if (type === "ping") this.machine.send({ type: "ping.received" });
@@ -107,25 +108,23 @@ export class AcceptedLink implements FrameHandlers {
     this.machine.send({ type: "stream.faulted", reason });
   }
 
-  /**
-   * On a slow link, heartbeats and pings can be queued after megabytes of data. While chunks keep
-   * ending within a frame, their arrival takes the place of heartbeats on this node. An unsolicited
-   * pong does the same for the sender, and keeps it from reconnecting if its ping is late.
-   */
-  private reportBacklog(): void {
-    if (this.peer === null || this.respondedMs === null) return;
-    const { clock, limits } = this.environment;
-    const nowMs = clock.nowMs();
-    if (!this.stream.isWithinFrame) this.unreportedSinceMs = nowMs;
-    if (nowMs - this.unreportedSinceMs >= limits.backlogReportMs) {
-      this.unreportedSinceMs = nowMs;
+  private checkBacklog(count: number): void {
+    if (this.peer === null || this.backlog === null) return;
+    const nowMs = this.environment.clock.nowMs();
+    const signal = this.backlog.onChunk(count, this.stream.isWithinFrame, nowMs);
+    if (signal === "contact") {
       this.sendPong({ reportsBacklog: true });
       this.handlers.onBytesArrived(this.peer);
-    } else if (nowMs - this.respondedMs > 2 * limits.connection.pingIntervalMs) this.sendPong();
+    } else if (signal === "keepAlive") {
+      this.sendPong();
+    } else if (signal === "tooSlow") {
+      const speed = `${8 * this.environment.limits.linkBytesPerMsMin} kbit/s`;
+      this.onFault(`its ping is overdue, and its data arrives at less than ${speed}`);
+    }
   }
 
   private sendPong({ reportsBacklog = false } = {}): void {
-    this.respondedMs = this.environment.clock.nowMs();
+    this.backlog?.onPongSent(this.environment.clock.nowMs());
     const bytesPerSecond = this.bandwidth.narrowBytesPerSecond;
     this.stream.send("pong", encodePong({ bytesPerSecond, reportsBacklog }));
   }
@@ -157,7 +156,7 @@ export class AcceptedLink implements FrameHandlers {
   private perform(effect: AcceptanceEffect): void {
     switch (effect.type) {
       case "sendHelloAccepted":
-        this.respondedMs = this.environment.clock.nowMs();
+        this.backlog = new Backlog(this.environment.limits, this.environment.clock.nowMs());
         this.stream.send("helloAccepted", encodeHello(this.handlers.hello()));
         break;
       case "sendRefusal":

@@ -105,6 +105,7 @@ export class FramedStream implements StreamHandlers {
   onData(bytes: Uint8Array): void {
     if (this.closed) return;
     this.owner.onBytes(bytes.length);
+    if (this.closed) return;
     try {
       this.reader.read(bytes, (type, body) => {
         this.owner.onFrame(type, body);

@@ -30,6 +30,10 @@ export interface LinkLimits extends FrameLimits {
   readonly acceptedLinksMax: number;
   /** How often the bytes of unfinished messages are reported: once per heartbeat interval. */
   readonly backlogReportMs: number;
+  /** A slower link counts as failed. One uplink of 1 Mbit/s must suffice for four followers. */
+  readonly linkBytesPerMsMin: number;
+  /** A message that takes this long outlasts every election timeout. */
+  readonly largeMessageMs: number;
   readonly connection: ConnectionTimings;
   readonly acceptance: AcceptanceTimings;
 }
@@ -38,6 +42,9 @@ export const defaultLinkLimits: LinkLimits = {
   handshakeBytesMax: 64 * 1024,
   acceptedLinksMax: 64,
   backlogReportMs: 100,
+  // 200 kbit/s.
+  linkBytesPerMsMin: 25,
+  largeMessageMs: 1000,
   connection: defaultConnectionTimings,
   acceptance: defaultAcceptanceTimings,
 };
@@ -48,6 +55,7 @@ export function linkLimitsFor(electionTimeoutMs: number): LinkLimits {
   const atLeast = (ms: number, roundTrips: number) => Math.max(ms, roundTrips * electionTimeoutMs);
   return {
     ...defaultLinkLimits,
+    largeMessageMs: 2 * electionTimeoutMs,
     connection: {
       ...connection,
       // Each allows two round trips: TCP and TLS for connecting, TLS and hello for the handshake.
