@@ -33,6 +33,8 @@ export interface NodeOptions extends AdvertisedInfo {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly timing: RaftTiming;
+  /** Defaults to `LEADER_PRIORITY.default`. */
+  readonly leaderPriority?: number | undefined;
   /** History retention. Defaults to `defaultHistory`. */
   readonly history?: HistorySettings;
   /** Makes this node store backups while it leads. */

@@ -18,12 +18,14 @@ import { FlagCheck } from "./enrollment/flag-check";
 import { RivalCheck } from "./enrollment/rival-check";
 import { announce, Roster } from "./enrollment/roster";
 import { DiskMonitor } from "./health/disk-monitor";
+import { HungDiskDetector } from "./health/hung-disk-detector";
 import { MemoryCheck } from "./health/memory-check";
 import { ProgressMonitor } from "./health/progress-monitor";
 import { ReplicationLag } from "./health/replication-lag";
 import { StateComparison } from "./health/state-comparison";
 import { Handshake } from "./links/handshake";
 import { ClusterView } from "./members/cluster-view";
+import { LastingLeader } from "./members/lasting-leader";
 import { MemberChanges } from "./members/member-changes";
 import { Membership } from "./members/membership";
 import { describeNoLeader } from "./members/no-leader";
@@ -80,6 +82,7 @@ interface ClusterParts {
   readonly levels: Levels;
   readonly view: ClusterView;
   readonly diskMonitor: DiskMonitor;
+  readonly hungDisk: HungDiskDetector;
   readonly flagCheck: FlagCheck;
   readonly membership: Membership;
   readonly revisionTimes: RevisionTimes;
@@ -218,6 +221,7 @@ function listModules(options: NodeSettings, parts: CoreParts, events: NodeEvents
     parts.installer,
     parts.requests,
     parts.membership,
+    new LastingLeader(clock, host),
     parts.flagCheck,
     parts.roster,
     parts.departures,
@@ -305,6 +309,7 @@ function clusterParts(options: NodeSettings, host: RaftHost, events: NodeEvents)
     revisionTimes: new RevisionTimes({ clock, file, host, logger, projection, time }),
     lag: new ReplicationLag({ clock, electionTimeoutMs, host, limits, projection }),
     diskMonitor: new DiskMonitor({ clock, host, limits, log, logger }),
+    hungDisk: new HungDiskDetector({ host, limits, log, logger }),
     flagCheck: new FlagCheck({
       apiAddress: options.apiAddress,
       backups: options.backups ?? null,
@@ -329,6 +334,7 @@ function requestParts(options: NodeSettings, cluster: ClusterParts): RequestPart
     route: () => host.route,
     describeNoLeader: () => describeNoLeader(host, view),
   };
+  const { hungDisk } = cluster;
   const reads = new Reads({ ...queue, host, limits, projection });
   const quota = new MemoryQuota({ clock, host, limits, logger, projection });
   const isLarge = (command: StoredCommand) =>
@@ -349,7 +355,7 @@ function requestParts(options: NodeSettings, cluster: ClusterParts): RequestPart
     reads,
     quota,
     reader,
-    progress: new ProgressMonitor({ clock, host, limits, projection, proposals, time }),
+    progress: new ProgressMonitor({ clock, host, hungDisk, limits, projection, proposals, time }),
     timeRecorder: new TimeRecorder({ clock, host, limits, projection, proposals, time }),
     changes: new MemberChanges({ ...queue, host, limits, operators, view }),
     transfers: new Transfers({ ...queue, host, id: identity.nodeId, limits, operators }),

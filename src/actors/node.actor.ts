@@ -48,8 +48,7 @@ export class NodeActor {
       committedAtStart: recovered.commitIndex,
       recoveredLogBytes: bytesAfterSnapshot(recovered),
     };
-    const { identity, limits, peerAddress, timing } = options;
-    const input = raftInput({ identity, limits, peerAddress, recovered, timing });
+    const input = raftInput({ ...options, recovered });
     this.parts = assembleNode(this.#options, input, {
       onRoleChanged: (after, before, cause) => this.#onRoleChanged(after, before, cause),
       onFailure: (error) => this.#fail(error),
@@ -106,11 +105,11 @@ export class NodeActor {
   /** Called by the log store when a sync starts. Returns a function to call when it completes. */
   onSyncing(subject: "log" | "vote"): () => void {
     const endSample = this.parts.diskMonitor.syncs.startSample();
-    if (subject === "vote") return endSample;
-    const endTiming = this.parts.timings.startSync();
+    const endTiming = subject === "log" ? this.parts.timings.startSync() : null;
     return () => {
       endSample();
-      endTiming();
+      endTiming?.();
+      this.parts.hungDisk.onSynced();
     };
   }
 
@@ -206,7 +205,7 @@ export class NodeActor {
     this.#connectedPeers.add(peer);
     this.#failIfDuplicate();
     const peerInfo = { diskId, incarnation, lastLogIndex, lastLogTerm, peerAddress };
-    host.step({ type: "peer.met", peer, ...peerInfo });
+    host.step({ type: "peer.met", peer, ...peerInfo, priority: hello.leaderPriority });
   }
 
   #onInboundClosed(peer: NodeId): void {

@@ -31,7 +31,7 @@ type PassedToNode = "apiAddress" | "backups" | "compaction" | "etcdUrl" | "histo
 
 export interface NodeSetup
   extends PeerPortSettings,
-    Pick<NodeOptions, PassedToNode | "machine" | "timing" | "version">,
+    Pick<NodeOptions, PassedToNode | "leaderPriority" | "machine" | "timing" | "version">,
     Pick<StoreOptions, "makeProjection" | "restoreFrom"> {
   readonly nodeId: NodeId;
   readonly clusterToken: string;

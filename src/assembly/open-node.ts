@@ -155,6 +155,7 @@ function buildNode<Observer extends NodeObserver>(
     limits,
     naming,
     timing,
+    leaderPriority: setup.leaderPriority,
     ...watching,
     ...(history && { history }),
     ...(machine && { machine }),

@@ -65,6 +65,7 @@ const helloType = object<Hello>({
   hasLostEntries: appended(boolean, undefined),
   sharedFlags: appended(list(object({ flag: shortText, hash: shortText })), undefined),
   wallMs: appended(integer(), undefined),
+  leaderPriority: appended(integer(), undefined),
 });
 
 const REFUSAL_CODES: readonly RefusalCode[] = [

@@ -77,8 +77,16 @@ export type CauseKind = keyof typeof CAUSE_FIELDS;
 /** Why a node stops. `rejoining`: it applies for membership again, in the same process. */
 export type StopCode = "shutdown" | "removed" | "rejoining";
 
+/** Why a leader transfers leadership, and how its sentence ends. */
+const TRANSFERS = {
+  requested: "",
+  disk_full: ": its own disk is full",
+  disk_hung: ": its own disk hangs",
+  priority: ", which has a higher priority",
+} as const;
+
 interface Codes {
-  readonly transferring: "requested" | "disk_full";
+  readonly transferring: keyof typeof TRANSFERS;
   /** The data with which a named node applied for membership. */
   readonly admitted: "empty" | "damaged" | "outdated" | "removed";
   /** `rejecting`: the quota is nearly full, and has rejected a write that did not fit. */
@@ -155,8 +163,7 @@ const SENTENCES: Sentences = {
   won: ({ nodes: ids, term, voters }, { nodes, subject }) =>
     `${subject}won term ${term} with ${ids.length} of ${voters} votes (${nodes(ids)})`,
   transferring: ({ code, node }, { nodes, subject }) =>
-    `${subject}transfers leadership to ${nodes([node])}` +
-    (code === "disk_full" ? ": its own disk is full" : ""),
+    `${subject}transfers leadership to ${nodes([node])}${TRANSFERS[code] ?? ""}`,
   leaving: (_, { subject }) => `${subject}accepts no requests until its own removal is committed`,
   no_quorum: ({ ms, nodes: ids, voters }, { nodes, subject }) =>
     `${subject}had contact with ${ids.length} of ${voters} voters (${nodes(ids)}) ` +

@@ -214,6 +214,8 @@ export interface Hello {
   readonly sharedFlags?: readonly { readonly flag: string; readonly hash: string }[] | undefined;
   /** The sender's wall clock, which only incident reports use. Absent from earlier releases. */
   readonly wallMs?: number | undefined;
+  /** The sender's `--leader-priority`. Absent from earlier releases. */
+  readonly leaderPriority?: number | undefined;
 }
 
 /** The reason for refusing a connection. These codes appear in logs and in the status. */

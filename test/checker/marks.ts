@@ -223,7 +223,8 @@ const marks: Readonly<Record<string, Mark>> = {
   },
   "a leader with a full disk transferred leadership": sometimesChanged((_, after, before) => {
     const transferTo = before?.leadership?.transferTo ?? null;
-    const isFull = transferTo !== null && transferTo === before?.lastFullDiskTransfer?.to;
+    const last = before?.lastTransfer;
+    const isFull = last?.cause === "disk_full" && transferTo === last.to;
     return isFull && after.votedFor === transferTo;
   }),
   "a node with a full disk was elected": sometimesChanged((_, after, before) =>

@@ -21,6 +21,7 @@ describe("handshake messages", () => {
       hasLostEntries: false,
       sharedFlags: [{ flag: "backup-keep", hash: "a4ayc_80" }],
       wallMs: 1_700_000_000_000,
+      leaderPriority: 80,
     });
     const longer = foreign.pack([...foreign.unpack(encodeHello(hello)), "news", { of: 9 }]);
     expect(decodeHello(longer)).toEqual(hello);

@@ -67,10 +67,9 @@ export class Departures implements Module {
     };
     const ask = () => {
       const { route } = host;
-      const [successor] = this.#remaining(host.configuration.voters);
       // Another stopping node may have passed its leadership to this one.
-      if (host.isServing && successor) host.step({ type: "transfer.requested", to: successor.id });
-      if (successor === undefined) done();
+      if (host.isServing) host.step({ type: "transfer.requested", to: null });
+      if (this.#remaining(host.configuration.voters).length === 0) done();
       else if (typeof route === "number") send(route, end);
       else end(null);
     };
@@ -84,6 +83,7 @@ export class Departures implements Module {
   consent(id: NodeId): boolean {
     const { changes, host, id: own } = this.options;
     this.#stopping.add(id);
+    host.step({ type: "peer.stopping", peer: id });
     if (!host.isServing || this.#stopping.has(own) || isConfigurationPending(host.context)) {
       return false;
     }

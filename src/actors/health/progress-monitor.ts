@@ -22,6 +22,7 @@ import type { ClusterTime } from "../raft/cluster-time";
 import { every, type Interval, type Module } from "../raft/module";
 import type { RaftHost } from "../raft/raft.actor";
 import type { Clock } from "../runtime/clock";
+import type { HungDiskDetector } from "./hung-disk-detector";
 import type { LagLimits } from "./replication-lag";
 
 export const defaultProgressLimits = {
@@ -43,6 +44,7 @@ export interface ProgressMonitorOptions {
   readonly clock: Clock;
   readonly limits: ProgressLimits & Pick<LagLimits, "lagMsMax">;
   readonly host: Pick<RaftHost, "context" | "step">;
+  readonly hungDisk: Pick<HungDiskDetector, "check">;
   readonly projection: Pick<KvReader, "appliedIndex" | "appliedTerm" | "memoryUsage" | "workUnits">;
   readonly proposals: { readonly longestWaitMs: number };
   readonly time: Pick<ClusterTime, "setPaused">;
@@ -180,6 +182,7 @@ export class ProgressMonitor implements Module {
     this.#unlinkedMs = this.#isUnlinked ? this.#unlinkedMs + limits.progressCheckMs : 0;
     if (host.context.leadership !== null) this.#reportedMs = 0;
     this.#pauseTimeIfStalled();
+    this.#options.hungDisk.check({ isCommitting: this.#ownStallMs === 0 });
     this.#checkLeader();
   }
 

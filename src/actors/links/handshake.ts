@@ -69,7 +69,7 @@ export class Handshake {
   hello(): Hello {
     const { configured, diskId, incarnation, nodeId } = this.#identity;
     const { apiAddress, etcdUrl = null, peerAddress, startId } = this.#introduction;
-    const { log, lostEntries } = this.#context();
+    const { log, lostEntries, priority } = this.#context();
     const members = membersOf(configurationOf(this.#context()));
     return {
       protocolVersion: PROTOCOL_VERSION,
@@ -95,6 +95,7 @@ export class Handshake {
       hasLostEntries: lostEntries !== null,
       sharedFlags: this.#introduction.sharedFlags ?? [],
       wallMs: Math.max(0, this.#wallMs()),
+      leaderPriority: priority,
     };
   }
 

@@ -9,6 +9,7 @@ export interface RaftInputOptions {
   readonly identity: Identity;
   readonly recovered: Recovered;
   readonly timing: RaftTiming;
+  readonly leaderPriority?: number | undefined;
   readonly limits: Pick<RaftInput, "window">;
 }
 
@@ -29,13 +30,14 @@ export function recoveredConfigurations(
 
 /** Builds the Raft machine's input from durable state. The machine's own state is never stored. */
 export function raftInput(options: RaftInputOptions): RaftInput {
-  const { identity, limits, peerAddress, recovered, timing } = options;
+  const { identity, leaderPriority, limits, peerAddress, recovered, timing } = options;
   const { diskId, incarnation, nodeId } = identity;
   const { base, commitIndex, entries, lostUpTo, hardState, snapshot } = recovered;
   return {
     id: nodeId,
     diskId,
     peerAddress,
+    priority: leaderPriority,
     timing,
     window: limits.window,
     // Two nodes, or two starts of one, must not draw the same timeouts.

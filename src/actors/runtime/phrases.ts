@@ -22,6 +22,8 @@ export const DISK_FULL = "the disk of this node is completely full";
 export const QUORUM_LOW_ON_SPACE = "a majority of nodes is short of disk space";
 export const DISK_ON_RESERVE = "the disk of this node is full: the reserved space is in use";
 
+export const DISK_HUNG = "the disk of this node hangs: it has not stored committed entries";
+
 export const slowDiskMessage = (syncMs: number): string =>
   `the disk of this node is slow: syncs take ${duration(syncMs)}`;
 

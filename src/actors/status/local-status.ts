@@ -13,7 +13,7 @@ import { errorWithNodeNames, withNodeNames } from "../members/node-names";
 import { getReachability, quorumAmong } from "../members/peer-reachability";
 import type { NodeSettings } from "../node-options";
 import type { NodeParts } from "../node-parts";
-import { noLeaderMessage, stallMessage } from "../runtime/phrases";
+import { DISK_HUNG, noLeaderMessage, stallMessage } from "../runtime/phrases";
 import { listBudgets } from "./budgets";
 import { nodeMetrics } from "./node-facts";
 
@@ -146,6 +146,7 @@ export class LocalStatus {
     const { host, lag, progress, view } = this.#parts;
     const { appliedIndex, isRestoring } = this.#options.projection;
     if (this.stopping) return "this node is shutting down";
+    if (host.context.isDiskHung) return DISK_HUNG;
     if (host.roleStatus.leaderId === null && !(lag.isCaughtUp && lag.hasRecentLeader)) {
       return withNodeNames(noLeaderMessage(describeNoLeader(host, view)), host.configuration);
     }

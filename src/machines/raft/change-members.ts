@@ -169,7 +169,7 @@ function promote(context: RaftContext, { id }: Change<"promote">): ChangeResult 
   }
   const { leadership, log } = context;
   const match = leadership?.matchIndex.get(id) ?? 0;
-  const isReady = learner.diskId !== null && leadership?.catchUp.get(id)?.keepsUp === true;
+  const isReady = learner.diskId !== null && (leadership?.catchUp.get(id)?.roundsKeptUp ?? 0) > 0;
   if (!isReady) {
     const detail = `it has ${match} of ${log.lastIndex} entries and has not stayed caught up`;
     return refuse("lags", `node ${id} lags: ${detail}`);

@@ -1,5 +1,6 @@
 /** The initial Raft context, rule composition, and queries about membership and quorums. */
 import { assert } from "../../base/assert";
+import { LEADER_PRIORITY } from "../../model/leader-priority";
 import type {
   Configuration,
   ConfigurationEntry,
@@ -24,6 +25,7 @@ export function initialContext({ input }: { input: RaftInput }): RaftContext {
     id: input.id,
     diskId: input.diskId,
     peerAddress: input.peerAddress,
+    priority: input.priority ?? LEADER_PRIORITY.default,
     timing: input.timing,
     window: input.window,
     random: seedRandom(input.seed),
@@ -44,9 +46,11 @@ export function initialContext({ input }: { input: RaftInput }): RaftContext {
     leaderRound: 0,
     peers: new Map(),
     fullDisks: new Set(),
+    isDiskHung: false,
     election: null,
     leadership: null,
-    lastFullDiskTransfer: null,
+    lastTransfer: null,
+    priorityAttempts: new Map(),
     snapshot: input.snapshot,
     receiving: null,
   };

@@ -10,12 +10,13 @@ import {
   isRemoved,
   majority,
   NO_UPDATE,
-  otherVoters,
   peersOf,
   votersOf,
 } from "./context";
 import { appendNoop } from "./leader";
 import { appendConfiguration, bindFounders } from "./membership";
+import { FIRST_REPLY_CHECKS_MAX } from "./policy/slow-elections";
+import { orderSuccessors, transferTarget } from "./policy/successors";
 import { beginProgress } from "./progress";
 import { abandonReceiving } from "./snapshots";
 import type { On, RaftContext, RaftUpdate } from "./types";
@@ -89,48 +90,16 @@ export function hasHeardQuorum(context: RaftContext): boolean {
   return voters.filter(({ id }) => isResponsive(id)).length >= majority(voters.length);
 }
 
-/** A new leader waits this many election timeouts for the first replies of a quorum. */
-export const FIRST_REPLY_CHECKS_MAX = 6;
-
-/**
- * The first replies take a whole round trip. Later ones are a heartbeat interval apart, however
- * long the round trip is.
- */
-export const awaitsFirstReplies = ({ leadership }: RaftContext): boolean =>
-  leadership !== null && leadership.graceChecks > 0;
-
 /** Starts a new quorum check interval, in which every peer must reply again. */
 export function forgetHeard(context: RaftContext): RaftUpdate {
-  const { lastFullDiskTransfer: last, leadership } = context;
+  const { leadership } = context;
   assert(leadership !== null, "only a leader checks its quorum");
   const { responded: respondedBefore } = leadership;
   const graceChecks = hasHeardQuorum(context) ? 0 : leadership.graceChecks - 1;
   return {
-    context: {
-      leadership: { ...leadership, responded: new Set(), respondedBefore, graceChecks },
-      lastFullDiskTransfer: last && { ...last, checks: last.checks + 1 },
-    },
+    context: { leadership: { ...leadership, responded: new Set(), respondedBefore, graceChecks } },
   };
 }
-
-/** Returns the possible transfer targets, sorted by free disk space and then by log length. */
-export function transferTargets(context: RaftContext): readonly NodeId[] {
-  const { fullDisks, leadership } = context;
-  if (leadership === null) return [];
-  const match = (id: NodeId): number => leadership.matchIndex.get(id) ?? 0;
-  const isReceivingSnapshot = (id: NodeId) => Boolean(leadership.progress.get(id)?.transfer);
-  const fullness = (id: NodeId): number => Number(fullDisks.has(id));
-  return (
-    otherVoters(context)
-      // A peer that is receiving a snapshot lags far behind, regardless of its `matchIndex`.
-      .filter((id) => context.peers.has(id) && match(id) > 0 && !isReceivingSnapshot(id))
-      .sort((a, b) => fullness(a) - fullness(b) || match(b) - match(a))
-  );
-}
-
-/** Returns the requested voter if it is eligible, the best voter if none was requested, or null. */
-export const transferTarget = (context: RaftContext, requested: NodeId | null): NodeId | null =>
-  transferTargets(context).find((id) => requested === null || id === requested) ?? null;
 
 /**
  * "The leader stops accepting new client requests", brings the target's log up to date, and "sends
@@ -174,7 +143,7 @@ export function sendTimeoutNow(context: RaftContext): RaftUpdate {
  */
 export function transferOnRemoval(context: RaftContext): RaftUpdate {
   if (!isRemoved(context, context.id)) return NO_UPDATE;
-  const to = transferTargets(context).find((id) => isFullyReplicated(context, id));
+  const to = orderSuccessors(context).find((id) => isFullyReplicated(context, id));
   if (to === undefined) return NO_UPDATE;
   return {
     effects: [{ type: "send", to, message: { type: "TimeoutNow", term: context.currentTerm } }],

@@ -207,3 +207,19 @@ function bytesThroughIndex(shape: LogShape, index: LogIndex): number {
   if (index >= shape.lastIndex) return shape.bytesThrough;
   return shape.sizeMarks.findLast((mark) => mark.index <= index)?.bytesThrough ?? 0;
 }
+
+/** The end of a log, as candidates and handshakes report it. */
+export interface LastEntry {
+  readonly lastLogIndex: LogIndex;
+  readonly lastLogTerm: Term;
+}
+
+/**
+ * "If the logs have last entries with different terms, then the log with the later term is more
+ * up-to-date. If the logs end with the same term, then whichever log is longer is more up-to-date"
+ * (§5.4.1).
+ */
+export function isAtLeastAsUpToDate(candidate: LastEntry, own: LastEntry): boolean {
+  if (candidate.lastLogTerm !== own.lastLogTerm) return candidate.lastLogTerm > own.lastLogTerm;
+  return candidate.lastLogIndex >= own.lastLogIndex;
+}

@@ -4,6 +4,7 @@
  * Deviation: each member id is bound to the disk that stores its votes and acknowledged entries.
  * Bindings, address changes and promotions are all configuration entries in the log.
  */
+import { assert } from "../../base/assert";
 import type { Address, Configuration, DiskId, Learner, Member, NodeId } from "../../model/types";
 import { membersOf } from "../../model/types";
 import {
@@ -170,41 +171,45 @@ export function moveMembers(context: RaftContext): RaftUpdate {
  * Deviation: a round covers only the committed entries. On slow hardware, not even the voters store
  * a new entry within an election timeout. Tested in `test/simulation/slow-hardware.slow.test.ts`.
  */
-export function advanceCatchUp(context: RaftContext): ReadonlyMap<NodeId, CatchUp> {
+export function advanceCatchUp(context: RaftContext): RaftUpdate {
   const { commitIndex, leadership, log } = context;
-  const { learners } = configurationOf(context);
+  assert(leadership !== null, "only a leader replicates in rounds");
   const target = hasCommittedInTerm(context) ? commitIndex : log.lastIndex;
-  const newRound = { target, checks: 0, keepsUp: false };
-  return new Map(
-    learners.map(({ id }) => {
-      const round = leadership?.catchUp.get(id);
-      if (round === undefined) return [id, newRound];
-      const match = leadership?.matchIndex.get(id) ?? 0;
-      if (match < round.target) return [id, { ...round, checks: round.checks + 1, keepsUp: false }];
-      // "If the last round lasts less than an election timeout, then the leader adds the new
-      // server to the cluster, under the assumption that there are not enough unreplicated entries
-      // to create a significant availability gap."
-      return [id, { ...newRound, keepsUp: round.checks === 0 }];
-    }),
-  );
+  const newRound = { target, checks: 0, roundsKeptUp: 0 };
+  const advance = (id: NodeId): CatchUp => {
+    const round = leadership.catchUp.get(id);
+    if (round === undefined) return newRound;
+    const match = leadership.matchIndex.get(id) ?? 0;
+    if (match < round.target) return { ...round, checks: round.checks + 1, roundsKeptUp: 0 };
+    const keepsUp = round.checks === 0 && leadership.responded.has(id);
+    return keepsUp ? { ...newRound, roundsKeptUp: round.roundsKeptUp + 1 } : newRound;
+  };
+  const catchUp = new Map(peersOf(context).map((id) => [id, advance(id)]));
+  return { context: { leadership: { ...leadership, catchUp } } };
 }
 
-/** Promotes a learner that has caught up. */
+/** Makes a peer prove again that it keeps up. */
+export function restartCatchUp(leadership: Leadership, id: NodeId): Leadership {
+  const round = leadership.catchUp.get(id);
+  if (round === undefined) return leadership;
+  const catchUp = new Map(leadership.catchUp).set(id, { ...round, roundsKeptUp: 0 });
+  return { ...leadership, catchUp };
+}
+
+/**
+ * "If the last round lasts less than an election timeout, then the leader adds the new server to
+ * the cluster, under the assumption that there are not enough unreplicated entries to create a
+ * significant availability gap" (Thesis §4.2.1).
+ */
 export function promoteLearners(context: RaftContext): RaftUpdate {
   const { leadership } = context;
   const configuration = configurationOf(context);
-  if (leadership === null || configuration.learners.length === 0) return NO_UPDATE;
-  const catchUp = advanceCatchUp(context);
-  const withCatchUp = { ...context, leadership: { ...leadership, catchUp } };
   const ready = configuration.learners.find(
     ({ diskId, id, stays }) =>
-      !stays &&
-      diskId !== null &&
-      leadership.responded.has(id) &&
-      catchUp.get(id)?.keepsUp === true,
+      !stays && diskId !== null && (leadership?.catchUp.get(id)?.roundsKeptUp ?? 0) > 0,
   );
-  if (ready === undefined || !mayChangeAutomatically(context)) return { context: withCatchUp };
-  return appendConfiguration(withCatchUp, withVoter(configuration, ready));
+  if (ready === undefined || !mayChangeAutomatically(context)) return NO_UPDATE;
+  return appendConfiguration(context, withVoter(configuration, ready));
 }
 
 export function notePeerMet(context: RaftContext, event: On<"peer.met">): RaftUpdate {
@@ -215,10 +220,11 @@ export function notePeerMet(context: RaftContext, event: On<"peer.met">): RaftUp
 export function notePeerLost(context: RaftContext, event: On<"peer.lost">): RaftUpdate {
   const peers = new Map(context.peers);
   peers.delete(event.peer);
+  const leadership = context.leadership && restartCatchUp(context.leadership, event.peer);
   return inOrder(
     context,
     event,
-    () => ({ context: { peers } }),
+    () => ({ context: { leadership, peers } }),
     (current) => stepReplicators(current, "link.lost", null, event.peer),
   );
 }

@@ -29,7 +29,7 @@ const onLeaderMessage = {
 } as const;
 
 /** These run on the transitions to `candidate`, because that state is reentered within a term. */
-const newCampaign = ["beginCampaign", "drawElectionTimeout", "backOff"] as const;
+const newCampaign = ["beginCampaign", "drawElectionTimeout"] as const;
 
 const declineClientRequests = {
   "client.proposed": { actions: "declineProposals" },
@@ -81,7 +81,7 @@ const follower = raftSetup.createStateConfig({
       on: { "term.superseded": "awaiting" },
     },
     awaiting: {
-      entry: ["drawElectionTimeout", "backOff"],
+      entry: "drawElectionTimeout",
       always: { guard: "isLoneVoter", target: "#raft.preCandidate" },
       after: {
         electionTimeout: [
@@ -129,7 +129,7 @@ const onLateSnapshot = {
 
 /** Runs a pre-vote to check that an election can be won before raising the term (Thesis §9.6). */
 const preCandidate = raftSetup.createStateConfig({
-  entry: ["beginPreCampaign", "drawElectionTimeout"],
+  entry: ["beginPreCampaign", "drawPreVoteTimeout"],
   always: [
     // On slow hardware, the votes of a campaign arrive after its timeout.
     { guard: "hasLateVoteQuorum", target: "leader" },
@@ -185,6 +185,8 @@ const candidate = raftSetup.createStateConfig({
 /** Automatic membership changes. Only one can be pending, so they run again after each commit. */
 const automaticChanges = ["bindNewMembers", "moveMembers"] as const;
 
+const nextQuorumCheck = ["forgetHeard", "countCheck", "awaitQuorumCheck"] as const;
+
 /** "The leader handles all client requests" (Raft §5.1). */
 const leader = raftSetup.createStateConfig({
   entry: ["becomeLeader", "appendFirstEntry", "awaitHeartbeat", "awaitQuorumCheck"],
@@ -204,15 +206,10 @@ const leader = raftSetup.createStateConfig({
           target: "transferring",
           actions: ["beginTransfer", "sendTimeoutNow"],
         },
-        "disk.filled": {
-          guard: "shouldLeaveFullDisk",
+        "transferCheck.due": {
+          guard: "hasBetterLeader",
           target: "transferring",
-          actions: ["noteFilled", "leaveFullDisk", "sendTimeoutNow"],
-        },
-        "quorumCheck.due": {
-          guard: "shouldLeaveFullDisk",
-          target: "transferring",
-          actions: ["leaveFullDisk", "forgetHeard", "sendTimeoutNow", "awaitQuorumCheck"],
+          actions: ["beginAutomaticTransfer", "sendTimeoutNow"],
         },
       },
     },
@@ -260,9 +257,9 @@ const leader = raftSetup.createStateConfig({
     "quorumCheck.due": [
       {
         guard: "hasHeardQuorum",
-        actions: ["promoteLearners", "forgetHeard", "awaitQuorumCheck"],
+        actions: ["advanceCatchUp", "promoteLearners", ...nextQuorumCheck, "checkTransfer"],
       },
-      { guard: "awaitsFirstReplies", actions: ["forgetHeard", "awaitQuorumCheck"] },
+      { guard: "awaitsFirstReplies", actions: nextQuorumCheck },
       { target: "follower" },
     ],
     "bytes.arrived": { actions: "countBytesAsContact" },
@@ -302,9 +299,13 @@ export const raftMachine = raftSetup.createMachine({
     ],
     "peer.met": { actions: ["notePeerMet", ...automaticChanges] },
     "peer.lost": { actions: "notePeerLost" },
-    ...ignoring("peer.unreachable", "bytes.arrived"),
-    "disk.filled": { actions: "noteFilled" },
+    "peer.stopping": { actions: "notePeerStopping" },
+    ...ignoring("peer.unreachable", "bytes.arrived", "transferCheck.due"),
+    "disk.filled": { actions: ["noteFilled", "checkTransfer"] },
     "disk.freed": { actions: "noteFreed" },
+    "disk.hung": { actions: ["noteHang", "checkTransfer"] },
+    "disk.resumed": { actions: "noteHang" },
+    "leader.lasted": { actions: "forgetAttempts" },
     // Every node takes its own snapshots, in any role: "consensus has already been reached when
     // snapshotting, so no decisions conflict" (§7).
     "snapshot.published": { actions: ["cutLog", "skipCompacted"] },

@@ -4,10 +4,13 @@ import * as changes from "./change-members";
 import { isMember, isRemoved, isUntrusted, mayVote } from "./context";
 import * as election from "./election";
 import * as follower from "./follower";
-import * as fullDisks from "./full-disks";
 import * as leader from "./leader";
 import * as leadership from "./leadership";
 import * as membership from "./membership";
+import * as transfer from "./policy/automatic-transfer";
+import * as delay from "./policy/election-delay";
+import * as slow from "./policy/slow-elections";
+import * as successors from "./policy/successors";
 import * as snapshots from "./snapshots";
 import * as terms from "./terms";
 import type { On, RaftContext, RaftEffect, RaftEvent, RaftInput, RaftUpdate } from "./types";
@@ -105,23 +108,22 @@ const guards = {
     event.direction === "inbound" &&
     event.peer === context.leaderId,
   mayCampaign: ({ context }: GuardArgs) => mayVote(context),
-  isLoneVoter: ({ context }: GuardArgs) => election.isLoneVoter(context),
-  awaitsSlowSyncs: ({ context }: GuardArgs) => election.awaitsSlowSyncs(context),
+  isLoneVoter: ({ context }: GuardArgs) => delay.isLoneVoter(context),
+  awaitsSlowSyncs: ({ context }: GuardArgs) => slow.awaitsSlowSyncs(context),
   hasVoteQuorum: ({ context }: GuardArgs) => election.hasVoteQuorum(context),
-  hasLateVoteQuorum: ({ context }: GuardArgs) => election.hasLateVoteQuorum(context),
+  hasLateVoteQuorum: ({ context }: GuardArgs) => slow.hasLateVoteQuorum(context),
 
   /** A removed leader "steps down once the C_new entry is committed" (Thesis §4.2.2). */
   hasLeft: ({ context }: GuardArgs) => isRemoved(context, context.id),
   /** The leader's removal is in its log, and not committed yet. */
   isLeaving: ({ context }: GuardArgs) => !isMember(context, context.id),
   hasHeardQuorum: ({ context }: GuardArgs) => leadership.hasHeardQuorum(context),
-  awaitsFirstReplies: ({ context }: GuardArgs) => leadership.awaitsFirstReplies(context),
+  awaitsFirstReplies: ({ context }: GuardArgs) => slow.awaitsFirstReplies(context),
   hasTransferTarget: ({ context, event }: GuardArgs) =>
-    event.type === "transfer.requested" && leadership.transferTarget(context, event.to) !== null,
+    event.type === "transfer.requested" && successors.transferTarget(context, event.to) !== null,
   /** The transfer target may campaign for the next term at any time. */
   hasSentTimeoutNow: ({ context }: GuardArgs) => context.leadership?.hasSentTimeoutNow === true,
-  shouldLeaveFullDisk: ({ context, event }: GuardArgs) =>
-    fullDisks.shouldLeaveFullDisk(context, event),
+  hasBetterLeader: ({ context }: GuardArgs) => transfer.planTransfer(context) !== null,
 };
 
 export const raftSetup = base.extend({
@@ -132,12 +134,7 @@ export const raftSetup = base.extend({
     adoptTerm: actionOn(["received"], terms.adoptTerm),
     answerWithOwnTerm: actionOn(["received"], terms.answerWithOwnTerm),
 
-    drawElectionTimeout: action(election.drawElectionTimeout),
-    backOff: action(election.backOff),
     forgetLeader: action(election.forgetLeader),
-    awaitFailoverTurn: action(election.awaitFailoverTurn),
-    shortenTimeouts: action(election.shortenTimeouts),
-    postponeCampaign: action(election.postponeCampaign),
     beginPreCampaign: action(election.beginPreCampaign),
     answerPreVote: actionOn(["PreVote"], election.answerPreVote),
     recordPreVote: actionOn(["PreVoteReply"], election.recordPreVote),
@@ -147,9 +144,6 @@ export const raftSetup = base.extend({
     denyVote: actionOn(["RequestVote"], election.denyVote),
     recordOwnVote: actionOn(["hardState.durable"], election.recordOwnVote),
     recordVote: actionOn(["RequestVoteReply"], election.recordVote),
-    extendCampaign: action(election.extendCampaign),
-    keepVotes: action(election.keepVotes),
-    recordLateVote: actionOn(["RequestVoteReply"], election.recordLateVote),
     endCampaign: action(election.endCampaign),
 
     followLeader: actionOn(["InstallSnapshot"], follower.followLeader),
@@ -198,13 +192,28 @@ export const raftSetup = base.extend({
     notePeerLost: actionOn(["peer.lost"], membership.notePeerLost),
     bindNewMembers: action(membership.bindNewMembers),
     moveMembers: action(membership.moveMembers),
+    advanceCatchUp: action(membership.advanceCatchUp),
     promoteLearners: action(membership.promoteLearners),
     changeMembers: actionOn(["member.changeRequested"], changes.changeMembers),
     declineChange: actionOn(["member.changeRequested"], changes.declineChange),
 
-    noteFilled: actionOn(["disk.filled"], fullDisks.noteFilled),
-    noteFreed: actionOn(["disk.freed"], fullDisks.noteFreed),
-    leaveFullDisk: actionOn(["disk.filled", "quorumCheck.due"], fullDisks.leaveFullDisk),
+    drawElectionTimeout: action(delay.drawElectionTimeout),
+    drawPreVoteTimeout: action(delay.drawPreVoteTimeout),
+    awaitFailoverTurn: action(delay.awaitFailoverTurn),
+    shortenTimeouts: action(delay.shortenTimeouts),
+    postponeCampaign: action(delay.postponeCampaign),
+    extendCampaign: action(slow.extendCampaign),
+    keepVotes: action(slow.keepVotes),
+    recordLateVote: actionOn(["RequestVoteReply"], slow.recordLateVote),
+
+    notePeerStopping: actionOn(["peer.stopping"], successors.notePeerStopping),
+    noteFilled: actionOn(["disk.filled"], transfer.noteFilled),
+    noteFreed: actionOn(["disk.freed"], transfer.noteFreed),
+    noteHang: actionOn(["disk.hung", "disk.resumed"], transfer.noteHang),
+    countCheck: action(transfer.countCheck),
+    checkTransfer: base.raise({ type: "transferCheck.due" }),
+    beginAutomaticTransfer: action(transfer.beginAutomaticTransfer),
+    forgetAttempts: actionOn(["leader.lasted"], transfer.forgetAttempts),
 
     cutLog: actionOn(["snapshot.published"], snapshots.cutLog),
     cutDamagedLog: actionOn(["log.damaged"], snapshots.cutDamagedLog),

@@ -30,6 +30,8 @@ export interface RaftContext {
   readonly diskId: DiskId;
   /** The address that this node advertises, or null to use the one in the configuration. */
   readonly peerAddress: Address | null;
+  /** The value of `--leader-priority`. Only leadership transfers read it. */
+  readonly priority: number;
   readonly timing: RaftTiming;
   readonly window: WindowLimits;
   readonly random: RandomState;
@@ -63,10 +65,14 @@ export interface RaftContext {
   readonly peers: ReadonlyMap<NodeId, ConnectedPeer>;
   /** Nodes whose last report was a full disk, which can include this node. */
   readonly fullDisks: ReadonlySet<NodeId>;
+  /** Whether this node's disk completes no sync while a majority commits. */
+  readonly isDiskHung: boolean;
   readonly election: Election | null;
   readonly leadership: Leadership | null;
-  /** The last transfer attempt caused by a full disk. It survives this leader's re-election. */
-  readonly lastFullDiskTransfer: FullDiskTransfer | null;
+  /** This leader's last automatic transfer. It survives a re-election, but not a successor. */
+  readonly lastTransfer: AutomaticTransfer | null;
+  /** This node's transfers to each voter because of its priority, in any term. */
+  readonly priorityAttempts: ReadonlyMap<NodeId, number>;
   /** The newest local snapshot. Invariant: `snapshot.lastIndex >= log.baseIndex`. */
   readonly snapshot: SnapshotInfo | null;
   /** The incoming snapshot, whose `lastIndex` exceeds `commitIndex`. Always null on a leader. */
@@ -77,7 +83,11 @@ export type RaftInput = Pick<
   RaftContext,
   | ("id" | "diskId" | "peerAddress" | "timing" | "window" | "log" | "configurations")
   | ("commitIndex" | "lostEntries" | "snapshot")
-> & { readonly seed: string; readonly hardState: HardState };
+> & {
+  readonly seed: string;
+  readonly hardState: HardState;
+  readonly priority?: number | undefined;
+};
 
 /** Records that this node lost log entries up to `upTo`, which it may have acknowledged. */
 export interface LostEntries {
@@ -94,6 +104,10 @@ export interface ConnectedPeer {
   readonly lastLogTerm: Term;
   /** The address that the peer advertises, if any. */
   readonly peerAddress: Address | null;
+  /** Its `--leader-priority`. Earlier releases have none. */
+  readonly priority?: number | undefined;
+  /** Whether it has announced since then that it is about to stop. */
+  readonly isStopping?: boolean;
 }
 
 /** An election or pre-vote in progress. */
@@ -138,7 +152,7 @@ export interface Leadership {
   readonly hasSentTimeoutNow: boolean;
   /** The quorum checks that may still fail. It is 0 once one has succeeded. */
   readonly graceChecks: number;
-  /** Catch-up progress per learner, starting at its first quorum check. */
+  /** Catch-up progress per peer, starting at its first quorum check. */
   readonly catchUp: ReadonlyMap<NodeId, CatchUp>;
 }
 
@@ -149,20 +163,21 @@ export interface WaitingRead {
   readonly token: { readonly round: number; readonly readIndex: LogIndex } | null;
 }
 
-/** A leadership transfer caused by a full disk, and the number of quorum checks since then. */
-export interface FullDiskTransfer {
+/** A transfer that the leader started by itself, and the number of quorum checks since then. */
+export interface AutomaticTransfer {
   readonly to: NodeId;
+  readonly cause: "disk_full" | "disk_hung" | "priority";
   readonly checks: number;
 }
 
-/** A learner's round of replication (Thesis §4.2.1). */
+/** A peer's round of replication (Thesis §4.2.1). */
 export interface CatchUp {
   /** The leader's commit index when the round began. */
   readonly target: LogIndex;
   /** Number of quorum checks at which the round was still unfinished. */
   readonly checks: number;
-  /** Whether the previous round finished within one election timeout. */
-  readonly keepsUp: boolean;
+  /** How many rounds in a row the peer has replied in, and finished within one election timeout. */
+  readonly roundsKeptUp: number;
 }
 
 /** A snapshot that is being received, chunk by chunk. */
@@ -207,6 +222,7 @@ export type RaftEvent =
   | { readonly type: "term.superseded" }
   | ({ readonly type: "peer.met"; readonly peer: NodeId } & ConnectedPeer)
   | { readonly type: "peer.lost"; readonly peer: NodeId }
+  | { readonly type: "peer.stopping"; readonly peer: NodeId }
   /** Both connections to the peer are closed, and an attempt to reconnect has failed. */
   | { readonly type: "peer.unreachable"; readonly peer: NodeId }
   /** Part of a message from this peer (inbound) or to it (outbound) has crossed a slow link. */
@@ -214,6 +230,11 @@ export type RaftEvent =
   /** A node's free disk space fell to its reserve. The node can be this one. */
   | { readonly type: "disk.filled"; readonly node: NodeId }
   | { readonly type: "disk.freed"; readonly node: NodeId }
+  /** This node's disk has stopped completing syncs, or completes them again. */
+  | { readonly type: "disk.hung" }
+  | { readonly type: "disk.resumed" }
+  /** This node has followed `node` for the longest wait before a transfer by priority. */
+  | { readonly type: "leader.lasted"; readonly node: NodeId }
   | { readonly type: "hardState.durable"; readonly hardState: HardState }
   /** From `onLogDurable` in `actors/node.actor.ts`, after a sync of the log. */
   | { readonly type: "log.durable"; readonly lastIndex: LogIndex; readonly generation: number }
@@ -241,6 +262,8 @@ export type RaftEvent =
   /** No message has carried the current commit index to this peer yet. */
   | { readonly type: "commitNotification.due"; readonly peer: NodeId }
   | { readonly type: "quorumCheck.due" }
+  /** A quorum check has passed or a disk has failed, so another node may be the better leader. */
+  | { readonly type: "transferCheck.due" }
   /** A local snapshot is durable, so entries up to and including `baseIndex` can be deleted. */
   | {
       readonly type: "snapshot.published";

@@ -3,7 +3,7 @@
 import type { Cause } from "../../actors/runtime/machine-watch";
 import { duration, formatNodes } from "../../actors/runtime/phrases";
 import { configurationOf, knownFullDisks, majority, votersOf } from "../../machines/raft/context";
-import { isLoneVoter } from "../../machines/raft/election";
+import { isLoneVoter } from "../../machines/raft/policy/election-delay";
 import type { RaftContext, RaftEvent } from "../../machines/raft/types";
 import { because, type Explanation } from "../../model/causes";
 import { membersOf, type NodeId } from "../../model/types";
@@ -36,6 +36,10 @@ const timers: Readonly<Record<string, string>> = {
 
 function event({ before, cause, from, to }: RaftChange): string {
   if (cause === "start") return "started";
+  const isAutomatic = cause === "timer" || cause.type.startsWith("disk.");
+  if (isAutomatic && from === "leader.serving" && to === "leader.transferring") {
+    return "transferCheck.due";
+  }
   if (cause === "timer") {
     const isTransferAborted = from === "leader.transferring" && !to.startsWith("follower");
     if (isTransferAborted) return "after transferTimeout";
@@ -107,7 +111,8 @@ function whyStillLeader({ after, cause, to }: RaftChange, before: RaftContext): 
     case "leader.transferring": {
       const isRequested = typeof cause !== "string" && cause.type === "transfer.requested";
       const node = after.leadership?.transferTo ?? 0;
-      return because({ kind: "transferring", node, code: isRequested ? "requested" : "disk_full" });
+      const code = isRequested ? "requested" : (after.lastTransfer?.cause ?? "requested");
+      return because({ kind: "transferring", node, code });
     }
     case "leader.leaving":
       return because({ kind: "leaving" });

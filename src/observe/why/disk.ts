@@ -6,7 +6,7 @@ import {
   duration,
   slowDiskMessage,
 } from "../../actors/runtime/phrases";
-import { successorsWithFreeSpace } from "../../machines/raft/full-disks";
+import { findReplacement } from "../../machines/raft/policy/automatic-transfer";
 import type { DiskState } from "../../model/conditions";
 import type { HealthCheck, ProgressInputs } from "./evidence";
 import { INDEX_STALL_MS_MIN } from "./writes";
@@ -40,7 +40,7 @@ export function diagnoseDisk(evidence: ProgressInputs): { state: DiskState; says
 /** Explains why a leader with a full disk has not transferred leadership. */
 function explainRetainedLeadership({ diagnostics, state }: ProgressInputs): string {
   if (state !== "leader.serving" || diagnostics.disk.hasFreeSpace) return "";
-  return successorsWithFreeSpace(diagnostics.context).length > 0
+  return findReplacement(diagnostics.context) !== null
     ? "; it will soon transfer leadership"
     : "; it remains the leader because no voter with free space could replace it";
 }

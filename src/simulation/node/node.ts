@@ -29,6 +29,7 @@ import type { Cryptography } from "../../base/cryptography";
 import type { raftMachine } from "../../machines/raft/raft.machine";
 import type { RaftTiming } from "../../machines/raft/types";
 import type { ListedPeer, Naming } from "../../model/enrollment";
+import { LEADER_PRIORITY } from "../../model/leader-priority";
 import type { RequestLimits } from "../../model/request-limits";
 import {
   type Address,
@@ -96,6 +97,8 @@ export class SimulatedNode {
   peers: readonly ListedPeer[] | null = null;
   /** What `--cluster-id` and the backups allow a named node from its next start on. */
   foundingRules: FoundingRules | undefined;
+  /** The value of `--leader-priority` at the next start. */
+  leaderPriority: number = LEADER_PRIORITY.default;
   /** Skew of the node's wall clock. */
   wallOffsetMs = 0;
   /** Called before each disk operation. Returns the fault to inject, or null. */
@@ -388,6 +391,7 @@ export class SimulatedNode {
       dataDirectory: `the disk of node ${this.host}`,
       founders: null,
       naming: this.#naming,
+      leaderPriority: this.leaderPriority,
       peer: this.#naming ? null : peer,
       advertisedAddress: detectsMove ? null : this.movedTo,
       apiAddress: `node-${this.host}:8080`,

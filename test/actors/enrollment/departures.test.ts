@@ -157,6 +157,9 @@ describe("a stopping node", () => {
     announce();
     departures.consent(2);
     clock.advance(50);
-    expect(steps).toEqual([{ type: "transfer.requested", to: 4 }]);
+    expect(steps).toEqual([
+      { type: "peer.stopping", peer: 2 },
+      { type: "transfer.requested", to: null },
+    ]);
   });
 });

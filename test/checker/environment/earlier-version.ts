@@ -77,6 +77,7 @@ const announcing = (transport: Transport, fields: Partial<Hello>): Transport => 
         hasLostEntries: undefined,
         sharedFlags: undefined,
         wallMs: undefined,
+        leaderPriority: undefined,
         ...fields,
       }),
     }),

@@ -20,7 +20,7 @@ export const knownLeader: Invariant = {
         else inTerm.add(id);
       },
       onChanged(node, after, before) {
-        const { currentTerm, election, lastFullDiskTransfer, leaderId, leadership } = after;
+        const { currentTerm, election, lastTransfer, leaderId, leadership } = after;
         const isSame =
           before?.leaderId === leaderId &&
           before.currentTerm === currentTerm &&
@@ -30,7 +30,7 @@ export const knownLeader: Invariant = {
           violate(`node ${node.id} has leader ID ${leaderId}, which contradicts its state`);
         }
         if (leaderId === null || leaderId === node.id) return;
-        if (election !== null || lastFullDiskTransfer !== null) {
+        if (election !== null || lastTransfer !== null) {
           violate(`node ${node.id} follows ${leaderId} but keeps state from its previous role`);
         }
         if (!senders.get(currentTerm)?.has(leaderId)) {

@@ -1,15 +1,18 @@
 import { PROGRESS } from "../check-names";
 import { type Mutant, rule } from "./mutant";
 
+const fixedTimeout = rule(({ timing }) => ({
+  context: { electionDelayMs: timing.electionTimeoutMs },
+}));
+
 export const equalTimeouts: Mutant = {
   id: "equal-timeouts",
   bug: "All nodes draw the same election timeouts, and split the vote again and again.",
   source: "hashicorp/raft@cda1ee8",
   caughtBy: [PROGRESS],
   actions: {
-    drawElectionTimeout: rule(({ timing }) => ({
-      context: { electionDelayMs: timing.electionTimeoutMs },
-    })),
+    drawElectionTimeout: fixedTimeout,
+    drawPreVoteTimeout: fixedTimeout,
   },
   // With randomized timeouts, the first election succeeds even on identical machines.
   script: {

@@ -7,7 +7,7 @@ export const fullDiskLeads: Mutant = {
   bug: "A leader with a full disk keeps leading although the others have free space.",
   source: "ours: a gap in a guarantee, found by testing",
   caughtBy: [FULL_DISK_LIVENESS],
-  guards: { shouldLeaveFullDisk: () => false },
+  guards: { hasBetterLeader: () => false },
   script: {
     seedsMax: 1,
     play({ kit, run }) {

@@ -85,6 +85,7 @@ import { stalePreVotesIgnored } from "./stale-pre-votes-ignored";
 import { staleReplies } from "./stale-replies";
 import { stallMutants } from "./stalls";
 import { statesNeverCompared } from "./states-never-compared";
+import { successorMutants } from "./successors";
 import { suffixKept } from "./suffix-kept";
 import { syncRetried } from "./sync-retried";
 import { tailKept } from "./tail-kept";
@@ -177,6 +178,7 @@ export const mutants: readonly Mutant[] = [
   entriesByWallClock,
   ...leaseMutants,
   ...stallMutants,
+  ...successorMutants,
   ...slowHardwareMutants,
   ...nameMutants,
   ...foundingMutants,

@@ -50,8 +50,15 @@ import { compact, leaveBehind } from "./lagging";
 import { type Mutant, rule } from "./mutant";
 import { stalledFastestPeer } from "./read-rounds";
 import { onRequest, type Stage } from "./script";
-import { distantVoters, largeValue, slowRivals, slowVotes, twoCandidates } from "./slow-hardware";
+import { distantVoters, largeValue, slowVotes, twoCandidates } from "./slow-hardware";
 import { undeliverableEntry } from "./stalls";
+import {
+  hungLeader,
+  lastingLeader,
+  preferredReturns,
+  secondAttempt,
+  stoppingSuccessor,
+} from "./successors";
 
 /** The checks that detect the omission. */
 type Detection = Pick<Mutant, "caughtBy" | "firstSeed" | "script" | "stopsWith">;
@@ -138,6 +145,10 @@ const caughtUpBySnapshot: Detection = {
 const progress = detectedBy(PROGRESS);
 const stalled = withoutFaults(PROGRESS);
 
+const leftFullDisk = detectedByScript(FULL_DISK_LIVENESS, ({ kit, run }) =>
+  checkSuccessorElected(run, kit.nodes),
+);
+
 export const omissions: Readonly<Record<string, Detection | string>> = {
   deliver: stalled,
   // A leader keeps its role in the higher term, which may already have a leader.
@@ -155,6 +166,7 @@ export const omissions: Readonly<Record<string, Detection | string>> = {
   }),
 
   drawElectionTimeout: "the mutant equal-timeouts is this bug",
+  drawPreVoteTimeout: "the mutant equal-timeouts is this bug",
   forgetLeader: detectedByScript(LOST_LEADER_FORGOTTEN, (stage) => {
     const learner = addLearner(stage.kit);
     stage.kit.isolate(learner);
@@ -171,7 +183,6 @@ export const omissions: Readonly<Record<string, Detection | string>> = {
   extendCampaign: { caughtBy: [PROGRESS], script: twoCandidates },
   keepVotes: { caughtBy: [PROGRESS], script: slowVotes },
   recordLateVote: { caughtBy: [PROGRESS], script: slowVotes },
-  backOff: { caughtBy: [PROGRESS], script: slowRivals },
   campaignAtOnce: withoutFaults(TRANSFER_COMPLETES),
   endCampaign: detectedBy(KNOWN_LEADER),
 
@@ -208,9 +219,13 @@ export const omissions: Readonly<Record<string, Detection | string>> = {
     const written = kit.set("key", "text");
     stage.demand(FULL_DISK_LIVENESS, () => written.isAnswered && !written.error, SETTLING_MS);
   }),
-  leaveFullDisk: detectedByScript(FULL_DISK_LIVENESS, ({ kit, run }) =>
-    checkSuccessorElected(run, kit.nodes),
-  ),
+  beginAutomaticTransfer: leftFullDisk,
+  checkTransfer: leftFullDisk,
+  noteHang: { caughtBy: [TRANSFER_COMPLETES], script: hungLeader },
+  countCheck: { caughtBy: [TRANSFER_COMPLETES], script: secondAttempt },
+  forgetAttempts: { caughtBy: [TRANSFER_COMPLETES], script: lastingLeader },
+  notePeerStopping: { caughtBy: [TRANSFER_COMPLETES], script: stoppingSuccessor },
+  advanceCatchUp: { caughtBy: [TRANSFER_COMPLETES], script: preferredReturns },
   bindNewMembers: detectedByScript(DISKS_BOUND, ({ kit, run }) => {
     addLearner(kit);
     checkDisksBound(run, kit.nodes);

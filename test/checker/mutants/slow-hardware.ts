@@ -9,11 +9,15 @@ import { Leases } from "../../../src/client/coordination/leases";
 import { Lease } from "../../../src/client/coordination/renewed-lease";
 import { TIMEOUT_MS_DEFAULT } from "../../../src/client/model/limits";
 import { updated } from "../../../src/machines/raft/context";
-import { backOff, hasVoteQuorum } from "../../../src/machines/raft/election";
+import { hasVoteQuorum } from "../../../src/machines/raft/election";
 import { receiveEntries } from "../../../src/machines/raft/follower";
 import { countBytesAsContact, hasCommittedInTerm } from "../../../src/machines/raft/leader";
 import { hasHeardQuorum } from "../../../src/machines/raft/leadership";
-import { advanceCatchUp, promoteLearners } from "../../../src/machines/raft/membership";
+import { advanceCatchUp } from "../../../src/machines/raft/membership";
+import {
+  drawElectionTimeout,
+  drawPreVoteTimeout,
+} from "../../../src/machines/raft/policy/election-delay";
 import { membersOf, type NodeId } from "../../../src/model/types";
 import { inspect } from "../../support/inspect";
 import {
@@ -227,12 +231,22 @@ export const slowHardwareMutants: readonly Mutant[] = [
     script: { ...slowAdmission, setup: { ...slowAdmission.setup, naming: { hosts: 4 } } },
   },
   {
+    id: "no-backoff",
+    bug: "The election timeout does not grow, so rivals on slow hardware depose each other forever.",
+    source: "ours",
+    caughtBy: [PROGRESS],
+    actions: { drawElectionTimeout: rule(drawPreVoteTimeout) },
+    script: slowRivals,
+  },
+  {
     id: "first-entry-resets-backoff",
     bug: "A leader's first entry resets the backoff, so voters depose each leader before a commit.",
     source: "ours: five nodes with slow syncs and long round trips never committed",
     caughtBy: [PROGRESS],
     actions: {
-      backOff: rule((context) => backOff({ ...context, lastTermAtStart: context.log.lastTerm })),
+      drawElectionTimeout: rule((context) =>
+        drawElectionTimeout({ ...context, lastTermAtStart: context.log.lastTerm }),
+      ),
     },
     script: {
       ...onSlowHardware({ syncMs: 1200, roundTripMs: 600 }, 5, (stage) => failOver(stage, 35_000)),
@@ -300,16 +314,9 @@ export const slowHardwareMutants: readonly Mutant[] = [
     source: "ours",
     caughtBy: [LEARNERS_PROMOTED],
     actions: {
-      promoteLearners: rule((context) => {
-        const update = promoteLearners(context);
-        const { leadership } = updated(context, update);
-        if (leadership === null) return update;
-        const catchUp = advanceCatchUp({ ...context, commitIndex: context.log.lastIndex });
-        return {
-          ...update,
-          context: { ...update.context, leadership: { ...leadership, catchUp } },
-        };
-      }),
+      advanceCatchUp: rule((context) =>
+        advanceCatchUp({ ...context, commitIndex: context.log.lastIndex }),
+      ),
     },
     script: onSlowHardware({ syncMs: 1200 }, 3, (stage) => promoteUnderWrites(stage, 50)),
   },

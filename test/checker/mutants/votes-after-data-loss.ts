@@ -1,4 +1,4 @@
-import { isAtLeastAsUpToDate } from "../../../src/machines/raft/election";
+import { isAtLeastAsUpToDate } from "../../../src/machines/raft/log-shape";
 import type { RaftContext } from "../../../src/machines/raft/types";
 import type { LogIndex, Term } from "../../../src/model/types";
 import { QUARANTINE } from "../check-names";

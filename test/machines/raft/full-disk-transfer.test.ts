@@ -2,7 +2,7 @@
 
 import { describe, expect, test } from "bun:test";
 import { quorumHasFreeSpace } from "../../../src/machines/raft/context";
-import { TRANSFER_RETRY_CHECKS } from "../../../src/machines/raft/full-disks";
+import { TRANSFER_RETRY_CHECKS } from "../../../src/machines/raft/policy/automatic-transfer";
 import { nodeId } from "../../../src/model/types";
 import { campaign, elect, MachineDriver, preCampaign, timing } from "../machine-driver";
 import {
@@ -199,7 +199,8 @@ describe("a failed full-disk transfer", () => {
 
   test("is retried with another target after a delay", () => {
     const node = inVain();
-    expect(checksUntilNext(node)).toBe(TRANSFER_RETRY_CHECKS);
+    // The attempt itself took the first interval.
+    expect(1 + checksUntilNext(node)).toBe(TRANSFER_RETRY_CHECKS);
     expect(node.context.leadership?.transferTo).toBe(nodeId(3));
   });
 

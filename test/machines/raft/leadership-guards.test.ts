@@ -5,9 +5,8 @@ import {
   hasHeardQuorum,
   sendTimeoutNow,
   transferOnRemoval,
-  transferTarget,
-  transferTargets,
 } from "../../../src/machines/raft/leadership";
+import { orderSuccessors, transferTarget } from "../../../src/machines/raft/policy/successors";
 import { elect, MachineDriver } from "../machine-driver";
 import { hardState, logOf, sends, timeoutNow, votersUpTo } from "./raft-fixtures";
 
@@ -108,7 +107,7 @@ test.each([
     [2, second],
     [3, third],
   ]);
-  expect(transferTargets(changed({ fullDisks: new Set(full) }, { matchIndex }))).toEqual(order);
+  expect(orderSuccessors(changed({ fullDisks: new Set(full) }, { matchIndex }))).toEqual(order);
 });
 
 test("a leader counts itself and the peers that replied since the last check", () => {

@@ -1,20 +1,88 @@
 /**
- * Tracks full disks, and transfers leadership away from a leader whose disk is full. "A leader in
- * Raft can periodically check to see whether one of its available followers would be more suitable,
- * and if so, transfer its leadership to that server" (Thesis §3.10). This affects only liveness,
- * not safety.
+ * Decides when a leader transfers leadership by itself: its disk is full or hung, or a voter has a
+ * higher priority. "A leader in Raft can periodically check to see whether one of its available
+ * followers would be more suitable, and if so, transfer its leadership to that server" (Thesis
+ * §3.10). Every attempt blocks writes, so each rule limits how often it is made.
  */
-import { assert } from "../../base/assert";
-import type { NodeId } from "../../model/types";
-import { majority, otherVoters, votersOf } from "./context";
-import { transferTargets } from "./leadership";
-import type { On, RaftContext, RaftEvent, RaftUpdate } from "./types";
+import { assert } from "../../../base/assert";
+import type { NodeId } from "../../../model/types";
+import { majority, votersOf } from "../context";
+import { restartCatchUp } from "../membership";
+import type { AutomaticTransfer, On, RaftContext, RaftUpdate } from "../types";
+import { isResponsive, orderSuccessors, priorityOf } from "./successors";
 
 /**
- * Number of quorum checks before a leader with a full disk retries a failed transfer. Each attempt
- * blocks writes for one check interval, so writes are blocked at most a tenth of the time.
+ * Number of quorum checks before a leader retries a failed transfer. Each attempt blocks writes for
+ * one check interval, so writes are blocked at most a tenth of the time.
  */
 export const TRANSFER_RETRY_CHECKS = 10;
+
+/** How long a voter with a higher priority must keep up before it gets the leadership. */
+export const PRIORITY_WAIT = { msMin: 10_000, timeoutsMin: 20, msMax: 600_000 } as const;
+
+type Plan = Omit<AutomaticTransfer, "checks">;
+
+/** Returns the transfer that this leader should start now, or null. */
+export function planTransfer(context: RaftContext): Plan | null {
+  const { fullDisks, id, isDiskHung, lastTransfer } = context;
+  if (lastTransfer !== null && lastTransfer.checks < TRANSFER_RETRY_CHECKS) return null;
+  if (fullDisks.has(id) || isDiskHung) {
+    const to = findReplacement(context);
+    return to === null ? null : { to, cause: isDiskHung ? "disk_hung" : "disk_full" };
+  }
+  const to = orderSuccessors(context).find((voter) => isPreferred(context, voter));
+  return to === undefined ? null : { to, cause: "priority" };
+}
+
+/**
+ * Returns the best successor of a leader whose disk is full or hung. There is none unless the
+ * responsive voters with free space form a majority without this leader. Otherwise a new leader
+ * could not commit either, and two full nodes would transfer leadership back and forth forever.
+ */
+export function findReplacement(context: RaftContext): NodeId | null {
+  const { fullDisks, leadership } = context;
+  if (leadership === null) return null;
+  const isHealthy = (id: NodeId) => isResponsive(leadership, id) && !fullDisks.has(id);
+  const voters = votersOf(context);
+  if (voters.filter(({ id }) => isHealthy(id)).length < majority(voters.length)) return null;
+  return orderSuccessors(context).find(isHealthy) ?? null;
+}
+
+/** Whether the voter has a higher priority than this leader, and has kept up for its whole wait. */
+function isPreferred(context: RaftContext, id: NodeId): boolean {
+  const { fullDisks, leadership, priority, timing } = context;
+  if (priorityOf(context, id) <= priority || fullDisks.has(id)) return false;
+  const rounds = leadership?.catchUp.get(id)?.roundsKeptUp ?? 0;
+  return rounds * timing.electionTimeoutMs >= priorityWaitMs(context, id);
+}
+
+/** Each attempt doubles the wait, so that a node that crashes or is slow rarely blocks writes. */
+export function priorityWaitMs({ priorityAttempts, timing }: RaftContext, id: NodeId): number {
+  const { msMax, msMin, timeoutsMin } = PRIORITY_WAIT;
+  const firstMs = Math.max(msMin, timeoutsMin * timing.electionTimeoutMs);
+  return Math.max(firstMs, Math.min(firstMs * 2 ** (priorityAttempts.get(id) ?? 0), msMax));
+}
+
+export function beginAutomaticTransfer(context: RaftContext): RaftUpdate {
+  const plan = planTransfer(context);
+  assert(context.leadership !== null && plan !== null, "a transfer has a leader and a target");
+  const { cause, to } = plan;
+  const priorityAttempts = new Map(context.priorityAttempts);
+  if (cause === "priority") priorityAttempts.set(to, (priorityAttempts.get(to) ?? 0) + 1);
+  const leadership = { ...restartCatchUp(context.leadership, to), transferTo: to };
+  return { context: { leadership, priorityAttempts, lastTransfer: { ...plan, checks: 0 } } };
+}
+
+/** Resets the wait of a voter that has led for the longest wait. */
+export function forgetAttempts(context: RaftContext, { node }: On<"leader.lasted">): RaftUpdate {
+  const attempts = [...context.priorityAttempts].filter(([voter]) => voter !== node);
+  return { context: { priorityAttempts: new Map(attempts) } };
+}
+
+/** Counts a quorum check toward the retry of a failed transfer. */
+export const countCheck = ({ lastTransfer: last }: RaftContext): RaftUpdate => ({
+  context: { lastTransfer: last && { ...last, checks: last.checks + 1 } },
+});
 
 export const noteFilled = (
   { fullDisks }: RaftContext,
@@ -25,60 +93,6 @@ export const noteFreed = ({ fullDisks }: RaftContext, { node }: On<"disk.freed">
   context: { fullDisks: new Set([...fullDisks].filter((full) => full !== node)) },
 });
 
-/**
- * Returns the voters that could replace a leader whose disk is full, best first. The target of the
- * last failed transfer comes last.
- *
- * The list is empty unless the responsive voters with free space form a majority without this
- * leader. Otherwise a new leader could not commit either, and two full nodes would transfer
- * leadership back and forth forever.
- */
-export function successorsWithFreeSpace(context: RaftContext): readonly NodeId[] {
-  const { fullDisks, id, lastFullDiskTransfer, leadership } = context;
-  if (leadership === null || !fullDisks.has(id)) return [];
-  const responsive = new Set([...leadership.responded, ...leadership.respondedBefore]);
-  const isEligible = (voter: NodeId) => responsive.has(voter) && !fullDisks.has(voter);
-  const eligible = otherVoters(context).filter(isEligible);
-  if (eligible.length < majority(votersOf(context).length)) return [];
-  return transferTargets(context)
-    .filter(isEligible)
-    .sort(
-      (a, b) => Number(a === lastFullDiskTransfer?.to) - Number(b === lastFullDiskTransfer?.to),
-    );
-}
-
-/**
- * A quorum check considers only peers that replied since the previous check. `disk.filled` also
- * considers the interval before that, because the set is empty right after a check and a completely
- * full disk cannot wait for the next one.
- */
-function successorsAt(context: RaftContext, event: RaftEvent): readonly NodeId[] {
-  const { leadership } = context;
-  if (event.type === "disk.filled") {
-    return successorsWithFreeSpace({ ...context, ...noteFilled(context, event).context });
-  }
-  return successorsWithFreeSpace({
-    ...context,
-    leadership: leadership && { ...leadership, respondedBefore: new Set() },
-  });
-}
-
-/** Whether the leader should transfer leadership because its disk is full, and may retry by now. */
-export const shouldLeaveFullDisk = (context: RaftContext, event: RaftEvent): boolean =>
-  (context.lastFullDiskTransfer?.checks ?? TRANSFER_RETRY_CHECKS) >= TRANSFER_RETRY_CHECKS &&
-  successorsAt(context, event).length > 0;
-
-export function leaveFullDisk(
-  context: RaftContext,
-  event: On<"disk.filled" | "quorumCheck.due">,
-): RaftUpdate {
-  const { leadership } = context;
-  const [to] = successorsAt(context, event);
-  assert(leadership !== null && to !== undefined, "a transfer has a leader and a target");
-  return {
-    context: {
-      leadership: { ...leadership, transferTo: to },
-      lastFullDiskTransfer: { to, checks: 0 },
-    },
-  };
-}
+export const noteHang = (_: RaftContext, event: On<"disk.hung" | "disk.resumed">): RaftUpdate => ({
+  context: { isDiskHung: event.type === "disk.hung" },
+});

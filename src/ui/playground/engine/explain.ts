@@ -4,8 +4,7 @@
  */
 import type { Cause } from "../../../actors/runtime/machine-watch";
 import { configurationOf, majority, mayVote, votersOf } from "../../../machines/raft/context";
-import { isAtLeastAsUpToDate } from "../../../machines/raft/election";
-import { termAt } from "../../../machines/raft/log-shape";
+import { isAtLeastAsUpToDate, termAt } from "../../../machines/raft/log-shape";
 import type { RaftContext, RaftEvent } from "../../../machines/raft/types";
 import type { AppendEntries, PreVote, RaftMessage, RequestVote } from "../../../model/messages";
 import { logIndex } from "../../../model/types";

@@ -1,6 +1,6 @@
 /** Watches the nodes of a cluster. It records what the page shows and explains their steps. */
 import type { Cause, MachineWatch, RaftState } from "../../../actors/runtime/machine-watch";
-import { drawElectionTimeout } from "../../../machines/raft/election";
+import { drawElectionTimeout } from "../../../machines/raft/policy/election-delay";
 import type { RaftContext, RaftEvent } from "../../../machines/raft/types";
 import type { LogEntry } from "../../../model/types";
 import type { ClusterObserver } from "../../../simulation/node/node";

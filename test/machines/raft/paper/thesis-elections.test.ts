@@ -1,6 +1,6 @@
 /** Ongaro's thesis on elections: pre-vote (§9.6), leases (§4.2.3), check-quorum (§6.2). */
 import { describe, expect, test } from "bun:test";
-import { FIRST_REPLY_CHECKS_MAX } from "../../../../src/machines/raft/leadership";
+import { FIRST_REPLY_CHECKS_MAX } from "../../../../src/machines/raft/policy/slow-elections";
 import { campaign, elect, MachineDriver, preCampaign, timing } from "../../machine-driver";
 import {
   accepted,

@@ -1,0 +1,27 @@
+/** Notifies the Raft machine when another node has led long enough to count as reliable again. */
+import { PRIORITY_WAIT } from "../../machines/raft/policy/automatic-transfer";
+import type { NodeId } from "../../model/types";
+import type { Module } from "../raft/module";
+import type { RaftHost, RoleStatus } from "../raft/raft.actor";
+import type { Clock } from "../runtime/clock";
+
+/** The wait of a voter matters only once its leadership has ended, so this needs no timer. */
+export class LastingLeader implements Module {
+  #leaderId: NodeId | null = null;
+  #sinceMs = 0;
+
+  constructor(
+    private readonly clock: Clock,
+    private readonly host: Pick<RaftHost, "step">,
+  ) {}
+
+  onRoleChanged({ leaderId }: RoleStatus): void {
+    const node = this.#leaderId;
+    if (leaderId === node) return;
+    const nowMs = this.clock.nowMs();
+    const hasLasted = node !== null && nowMs - this.#sinceMs >= PRIORITY_WAIT.msMax;
+    this.#leaderId = leaderId;
+    this.#sinceMs = nowMs;
+    if (hasLasted) this.host.step({ type: "leader.lasted", node });
+  }
+}

@@ -1,0 +1,62 @@
+/** Decides which voter leads next. Every leadership transfer takes its target from this order. */
+import { LEADER_PRIORITY } from "../../../model/leader-priority";
+import type { NodeId } from "../../../model/types";
+import { NO_UPDATE, otherVoters } from "../context";
+import type { Leadership, On, RaftContext, RaftUpdate } from "../types";
+
+/**
+ * Returns the voters that can take over from this leader, best first. Each criterion breaks the
+ * ties of those before it.
+ */
+export function orderSuccessors(context: RaftContext): readonly NodeId[] {
+  const { fullDisks, lastTransfer, leadership } = context;
+  if (leadership === null) return [];
+  const criteria: readonly ((id: NodeId) => number)[] = [
+    (id) => Number(!fullDisks.has(id)),
+    (id) => Number(isCaughtUp(leadership, id)),
+    // This node still leads, so its last automatic transfer has failed.
+    (id) => Number(id !== lastTransfer?.to),
+    (id) => priorityOf(context, id),
+    (id) => leadership.matchIndex.get(id) ?? 0,
+  ];
+  return otherVoters(context)
+    .filter((id) => canTakeOver(context, leadership, id))
+    .sort((a, b) => criteria.map((rate) => rate(b) - rate(a)).find((gap) => gap !== 0) ?? 0);
+}
+
+/** Returns the requested voter if it can take over, the best one if none was requested, or null. */
+export const transferTarget = (context: RaftContext, requested: NodeId | null): NodeId | null =>
+  orderSuccessors(context).find((id) => requested === null || id === requested) ?? null;
+
+/** A node of an earlier release has the default priority, and so has one that is not connected. */
+export const priorityOf = (context: RaftContext, id: NodeId): number =>
+  (id === context.id ? context.priority : context.peers.get(id)?.priority) ??
+  LEADER_PRIORITY.default;
+
+function canTakeOver({ peers }: RaftContext, leadership: Leadership, id: NodeId): boolean {
+  const peer = peers.get(id);
+  if (peer === undefined || peer.isStopping) return false;
+  // A peer that is receiving a snapshot lags far behind, regardless of its `matchIndex`.
+  return (leadership.matchIndex.get(id) ?? 0) > 0 && !leadership.progress.get(id)?.transfer;
+}
+
+/** Whether the peer has replied since the quorum check before the last one. */
+export const isResponsive = ({ responded, respondedBefore }: Leadership, id: NodeId): boolean =>
+  responded.has(id) || respondedBefore.has(id);
+
+/**
+ * Whether the peer is responsive, and has finished its current round of replication or kept up in
+ * the last one; see `advanceCatchUp`. Under writes, a distant peer is always a few entries behind.
+ */
+export function isCaughtUp(leadership: Leadership, id: NodeId): boolean {
+  const { target, roundsKeptUp } = leadership.catchUp.get(id) ?? { target: 0, roundsKeptUp: 0 };
+  const hasFinished = (leadership.matchIndex.get(id) ?? 0) >= target;
+  return isResponsive(leadership, id) && (hasFinished || roundsKeptUp > 0);
+}
+
+/** Keeps stopping nodes from passing the leadership among themselves. A handshake clears it. */
+export function notePeerStopping({ peers }: RaftContext, event: On<"peer.stopping">): RaftUpdate {
+  const peer = peers.get(event.peer);
+  if (peer === undefined) return NO_UPDATE;
+  return { context: { peers: new Map(peers).set(event.peer, { ...peer, isStopping: true }) } };
+}

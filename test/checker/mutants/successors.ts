@@ -1,0 +1,124 @@
+/** Scripts in which leadership must move to the right node, and bugs in choosing it. */
+import { defaultProgressLimits } from "../../../src/actors/health/progress-monitor";
+import {
+  beginAutomaticTransfer,
+  PRIORITY_WAIT,
+  TRANSFER_RETRY_CHECKS,
+} from "../../../src/machines/raft/policy/automatic-transfer";
+import type { SimulatedNode } from "../../../src/simulation/node/node";
+import { inspect } from "../../support/inspect";
+import { STABLE_TERMS, TRANSFER_COMPLETES } from "../check-names";
+import { DEFAULT_TIMING } from "../conditions";
+import { type Mutant, rule } from "./mutant";
+import type { Script, Stage } from "./script";
+import { stableTerms } from "./stable-terms";
+
+/** The time for a node to connect and catch up, for a late check, and for the election. */
+const SPARE_TIMEOUTS = 6;
+const SPARE_MS = SPARE_TIMEOUTS * DEFAULT_TIMING.electionTimeoutMs;
+
+interface Cast {
+  readonly leader: SimulatedNode;
+  readonly first: SimulatedNode;
+  readonly second: SimulatedNode;
+}
+
+/** Plays in a settled cluster of three. */
+const settled = (
+  play: (stage: Stage, cast: Cast) => void,
+  timing: NonNullable<NonNullable<Script["setup"]>["timing"]> = DEFAULT_TIMING,
+): Script => ({
+  setup: { timing },
+  seedsMax: 1,
+  play(stage) {
+    stage.kit.run(SPARE_TIMEOUTS * timing.electionTimeoutMs);
+    const leader = stage.kit.leader();
+    const [first, second] = stage.kit.others(leader);
+    if (first === undefined || second === undefined) throw new Error("three nodes");
+    play(stage, { leader, first, second });
+  },
+});
+
+/** Restarts a node with another `--leader-priority`. */
+export function setPriority({ kit }: Pick<Stage, "kit">, node: SimulatedNode, value: number): void {
+  node.leaderPriority = value;
+  kit.kill(node);
+  kit.boot(node);
+}
+
+const demandLeader = ({ demand, kit }: Stage, node: SimulatedNode, ms: number): void =>
+  demand(TRANSFER_COMPLETES, () => kit.cluster.leader() === node, ms);
+
+export const preferredReturns = settled((stage, { second }) => {
+  setPriority(stage, second, 80);
+  demandLeader(stage, second, PRIORITY_WAIT.msMin + SPARE_MS);
+});
+
+export const hungLeader = settled(({ demand, kit }, { leader }) => {
+  leader.disk.syncDelayMs = () => null;
+  kit.set("key", "only on the followers").wait();
+  const isReplaced = () => ![null, leader].includes(kit.cluster.leader());
+  demand(TRANSFER_COMPLETES, isReplaced, defaultProgressLimits.leaderStallMsMax + SPARE_MS);
+});
+
+/** The preferred node is frozen just as it is chosen, so that only a later attempt succeeds. */
+export const secondAttempt = settled((stage, { leader, second }) => {
+  const { kit } = stage;
+  setPriority(stage, second, 80);
+  const isChosen = () => inspect(leader)?.host.roleStatus.transferTo === second.id;
+  stage.demand(TRANSFER_COMPLETES, isChosen, PRIORITY_WAIT.msMin + SPARE_MS);
+  kit.pause(second);
+  kit.run(TRANSFER_RETRY_CHECKS * DEFAULT_TIMING.electionTimeoutMs);
+  kit.resume(second);
+  demandLeader(stage, second, 2 * PRIORITY_WAIT.msMin + SPARE_MS);
+});
+
+/** Long timeouts make ten minutes cheap to simulate. */
+const LONG_TIMING = { electionTimeoutMs: 3000, heartbeatIntervalMs: 1000 };
+
+/** After ten minutes as the leader, the preferred node has the first wait again. */
+export const lastingLeader = settled((stage, { leader, second }) => {
+  const waitMs = (PRIORITY_WAIT.timeoutsMin + SPARE_TIMEOUTS) * LONG_TIMING.electionTimeoutMs;
+  setPriority(stage, second, 80);
+  demandLeader(stage, second, waitMs);
+  stage.kit.run(PRIORITY_WAIT.msMax + SPARE_MS);
+  stage.kit.transfer(leader).wait();
+  demandLeader(stage, second, waitMs);
+}, LONG_TIMING);
+
+/** The best successor has announced that it stops too. */
+export const stoppingSuccessor = settled((stage, { first, leader, second }) => {
+  setPriority(stage, second, 80);
+  stage.kit.run(SPARE_MS);
+  stage.kit.cluster.act(() => inspect(leader)?.departures.consent(second.id));
+  stage.kit.transfer(null);
+  demandLeader(stage, first, SPARE_MS);
+});
+
+/** The preferred node crashes whenever it leads, so its second wait must be longer. */
+export const crashingFavorite = settled((stage, { leader, second }) => {
+  const { kit } = stage;
+  setPriority(stage, second, 80);
+  demandLeader(stage, second, PRIORITY_WAIT.msMin + SPARE_MS);
+  kit.kill(second);
+  kit.leader();
+  kit.transfer(leader).wait();
+  kit.boot(second);
+  stableTerms(stage, 2 * PRIORITY_WAIT.msMin);
+  demandLeader(stage, second, SPARE_MS);
+});
+
+export const successorMutants: readonly Mutant[] = [
+  {
+    id: "priority-wait-stays-short",
+    bug: "Leadership returns to a node that keeps crashing as quickly as the first time.",
+    source: "etcd-io/etcd#13665",
+    caughtBy: [STABLE_TERMS],
+    actions: {
+      beginAutomaticTransfer: rule((context) => ({
+        context: { ...beginAutomaticTransfer(context).context, priorityAttempts: new Map() },
+      })),
+    },
+    script: crashingFavorite,
+  },
+];

@@ -1,0 +1,103 @@
+/** The pure functions that decide when a node campaigns, and which node leads. */
+import { describe, expect, test } from "bun:test";
+import { planTransfer, priorityWaitMs } from "../../../src/machines/raft/policy/automatic-transfer";
+import { electionDelay } from "../../../src/machines/raft/policy/election-delay";
+import { orderSuccessors } from "../../../src/machines/raft/policy/successors";
+import { elect, MachineDriver } from "../machine-driver";
+import { hardState, logOf } from "./raft-fixtures";
+
+const start = () => new MachineDriver({ hardState: hardState(3), log: logOf(1, 2, 3) });
+
+describe("the election delay, with a timeout of 1 s and a draw of one half", () => {
+  test.each([
+    ["is drawn from [t, 2t)", "election", {}, 1500],
+    ["excludes the lease that has elapsed", "election", { leaderId: 2 }, 500],
+    ["is t longer with a full disk", "election", { fullDisks: new Set([1]) }, 2500],
+    ["includes the penalty of a stalled leader", "election", { electionPenaltyMs: 4000 }, 5500],
+    ["does not grow in the first term without a commit", "election", { currentTerm: 4 }, 1500],
+    ["doubles with each further term", "election", { currentTerm: 6 }, 6000],
+    ["grows to 8 times its length at most", "election", { currentTerm: 60 }, 12_000],
+    ["does not grow for a pre-vote", "preVote", { currentTerm: 60 }, 1500],
+    ["is short in the rounds of a failover", "preVote", { timeoutDivisor: 16 }, 94],
+    ["gives the lowest id the first turn in a failover", "failover", { leaderId: 2 }, 8],
+    ["gives the next id the next turn", "failover", { id: 3, leaderId: 2 }, 71],
+  ])("%s", (_, wait, changes, ms) => {
+    for (const priority of [1, 100]) {
+      expect(electionDelay({ ...start().context, ...changes, priority }, wait, 0.5)).toBe(ms);
+    }
+  });
+});
+
+/** Node 1 leads with the default priority. By default, its peers have kept up for 100 rounds. */
+function leading(second = {}, third = {}, own = {}) {
+  const node = start();
+  for (const peer of [2, 3]) node.meet(peer, { last: [3, 3] });
+  elect(node);
+  const peers = [second, third].map((facts, at) => ({ id: at + 2, match: 4, ...facts }));
+  const byId = (select) => new Map(peers.map((peer) => [peer.id, select(peer)]));
+  const idsOf = (test) => new Set(peers.filter(test).map(({ id }) => id));
+  return {
+    ...node.context,
+    peers: byId(({ isStopping, priority }) => ({ isStopping, priority })),
+    fullDisks: idsOf(({ isFull }) => isFull),
+    leadership: {
+      ...node.context.leadership,
+      matchIndex: byId(({ match }) => match),
+      respondedBefore: idsOf(({ isSilent }) => !isSilent),
+      catchUp: byId(({ rounds = 100 }) => ({ target: 4, checks: 0, roundsKeptUp: rounds })),
+    },
+    ...own,
+  };
+}
+
+const LAGS = { match: 3, rounds: 0 };
+
+describe("the order of successors", () => {
+  test.each([
+    ["free space before having caught up", { isFull: true }, LAGS],
+    ["having caught up before priority", { ...LAGS, priority: 90 }, {}],
+    ["recent replies before priority", { isSilent: true, priority: 90 }, {}],
+    ["priority before the length of the log", {}, { match: 3, priority: 51 }],
+    ["an earlier release at the default priority", { priority: 49 }, { priority: undefined }],
+    ["the longer log among equals", { match: 3 }, {}],
+  ])("puts %s", (_, second, third) => {
+    expect(orderSuccessors(leading(second, third))).toEqual([3, 2]);
+    expect(orderSuccessors(leading(third, second))).toEqual([2, 3]);
+  });
+
+  test("omits a voter that is about to stop", () => {
+    expect(orderSuccessors(leading({ isStopping: true, priority: 90 }))).toEqual([3]);
+  });
+});
+
+describe("a healthy leader", () => {
+  test.each([
+    ["equal priorities", { priority: 50 }],
+    ["a higher priority before the wait is over", { priority: 80, rounds: 19 }],
+    ["a higher priority on a full disk", { priority: 80, isFull: true }],
+  ])("does not transfer for %s", (_, second) => {
+    expect(planTransfer(leading(second))).toBeNull();
+  });
+
+  test("transfers to the best voter whose wait is over", () => {
+    const plan = (rounds) => planTransfer(leading({ priority: 60 }, { priority: 80, rounds }));
+    expect([plan(19), plan(20)]).toEqual([2, 3].map((to) => ({ to, cause: "priority" })));
+  });
+
+  test.each([
+    [100, [10, 20, 40, 600]],
+    [1000, [20, 40, 80, 600]],
+    [60_000, [1200, 1200, 1200, 1200]],
+  ])("with a timeout of %i ms waits %j s after 0, 1, 2 and many attempts", (ms, seconds) => {
+    const timing = { electionTimeoutMs: ms };
+    const waitMs = (count) =>
+      priorityWaitMs({ timing, priorityAttempts: new Map([[2, count]]) }, 2);
+    expect([0, 1, 2, 2000].map((count) => waitMs(count) / 1000)).toEqual(seconds);
+  });
+});
+
+test("a leader whose disk hangs transfers to any priority, if the others are a majority", () => {
+  const plan = (third) => planTransfer(leading({ priority: 1 }, third, { isDiskHung: true }));
+  expect(plan({ priority: 2 })).toEqual({ to: 3, cause: "disk_hung" });
+  expect(plan({ isSilent: true })).toBeNull();
+});
