@@ -101,7 +101,7 @@ export const crashingFavorite = settled((stage, { leader, second }) => {
   setPriority(stage, second, 80);
   demandLeader(stage, second, PRIORITY_WAIT.msMin + SPARE_MS);
   kit.kill(second);
-  kit.leader();
+  kit.run(SPARE_MS);
   kit.transfer(leader).wait();
   kit.boot(second);
   stableTerms(stage, 2 * PRIORITY_WAIT.msMin);

@@ -3,7 +3,7 @@ import { describe, expect, test } from "bun:test";
 import { planTransfer, priorityWaitMs } from "../../../src/machines/raft/policy/automatic-transfer";
 import { electionDelay } from "../../../src/machines/raft/policy/election-delay";
 import { orderSuccessors } from "../../../src/machines/raft/policy/successors";
-import { elect, MachineDriver } from "../machine-driver";
+import { campaign, elect, MachineDriver } from "../machine-driver";
 import { hardState, logOf } from "./raft-fixtures";
 
 const start = () => new MachineDriver({ hardState: hardState(3), log: logOf(1, 2, 3) });
@@ -20,12 +20,22 @@ describe("the election delay, with a timeout of 1 s and a draw of one half", () 
     ["does not grow for a pre-vote", "preVote", { currentTerm: 60 }, 1500],
     ["is short in the rounds of a failover", "preVote", { timeoutDivisor: 16 }, 94],
     ["gives the lowest id the first turn in a failover", "failover", { leaderId: 2 }, 8],
+    ["is t longer with a full disk in a failover", "failover", { fullDisks: new Set([1]) }, 1008],
     ["gives the next id the next turn", "failover", { id: 3, leaderId: 2 }, 71],
   ])("%s", (_, wait, changes, ms) => {
     for (const priority of [1, 100]) {
       expect(electionDelay({ ...start().context, ...changes, priority }, wait, 0.5)).toBe(ms);
     }
   });
+});
+
+test("a candidate whose own vote never syncs extends its campaign by 24 timeouts at most", () => {
+  const node = start();
+  campaign(node);
+  node.elapse(60_000);
+  node.persisted(4, 1);
+  expect(node.elapse(23_000).state).toBe("candidate");
+  expect(node.elapse(5000).state).toBe("preCandidate");
 });
 
 /** Node 1 leads with the default priority. By default, its peers have kept up for 100 rounds. */
