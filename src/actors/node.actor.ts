@@ -13,6 +13,7 @@ import { namingLogger } from "./members/node-names";
 import { NodeHandle } from "./node-handle";
 import type { NodeOptions, NodeSettings } from "./node-options";
 import { assembleNode, type NodeParts } from "./node-parts";
+import { every } from "./raft/module";
 import type { RaftHost, RoleStatus } from "./raft/raft.actor";
 import { bytesAfterSnapshot, raftInput } from "./raft/raft-input";
 import { defaultHistory } from "./retention/history-compactor";
@@ -127,22 +128,31 @@ export class NodeActor {
     this.handle.status.leaving = true;
     this.parts.watches.stop();
     this.parts.streams.stop();
-    const { clock, limits } = this.#options;
+    const { clock, limits, timing } = this.#options;
     if (this.parts.host.role !== "Leader") return Promise.resolve();
     // The other nodes may be stopping too, and then this node stops without being the leader.
     this.parts.timeRecorder.record();
-    this.parts.host.step({ type: "transfer.requested", to: null });
+    this.#requestTransfer();
     // There is no node to transfer it to.
     if (this.parts.host.isServing) return Promise.resolve();
     return new Promise((resolve) => {
+      // A leader that is elected again after a late target has no successor until a voter replies.
+      const retries = every(clock, timing.heartbeatIntervalMs, () => this.#requestTransfer());
       const finish = () => {
         this.#finishHandOver = null;
+        retries.stop();
         clock.clearTimeout(timer);
         resolve();
       };
       const timer = clock.setTimeout(finish, limits.handOverTimeoutMs);
       this.#finishHandOver = finish;
+      retries.start();
     });
+  }
+
+  /** The machine ignores this unless it is a serving leader that has a successor. */
+  #requestTransfer(): void {
+    this.parts.host.step({ type: "transfer.requested", to: null });
   }
 
   /** Resolves when this node can stop without costing the majority; see `Departures`. */
@@ -180,7 +190,7 @@ export class NodeActor {
       if (after.leaderId !== null) this.#finishHandOver();
     } else if (isOtherTransfer && after.transferTo === null) {
       // On slow hardware, the transfer times out before the last writes are committed.
-      this.parts.host.step({ type: "transfer.requested", to: null });
+      this.#requestTransfer();
     }
   }
 

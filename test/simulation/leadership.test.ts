@@ -57,6 +57,30 @@ describe("priorities", () => {
     expect(kit.leader({ except: [leader] })).toBe(distant);
   });
 
+  test("a stopping leader turns to the next voter if the preferred one is too far away", () => {
+    const { followers, kit, leader } = start({ streams: true });
+    const [near, distant] = followers;
+    kit.cluster.network.speedOf = (...hosts) =>
+      hosts.includes(distant.host) ? { bytesPerMs: Infinity, latencyMs: 225 } : null;
+    setPriority({ kit }, near, 10);
+    keepWriting(kit, { ms: 3000, everyMs: 20, on: leader });
+    kit.cluster.act(() => void leader.running.actor.handOver());
+    kit.run(2000);
+    expect(kit.leader().id).not.toBe(leader.id);
+  });
+
+  test("a failed transfer does not count against its target for long", () => {
+    const { followers, kit, leader } = start();
+    setPriority({ kit }, followers[0], 1);
+    kit.run(1000);
+    kit.pause(followers[1]);
+    kit.transfer(followers[1], { on: leader });
+    kit.run(2000);
+    kit.resume(followers[1]);
+    kit.run(6000);
+    expect(kit.transfer(null, { on: leader }).wait()).toBe(followers[1].id);
+  });
+
   test("do not affect a failover", () => {
     const { followers, kit, leader } = start();
     setPriority({ kit }, followers[0], 1);

@@ -3,7 +3,7 @@
  * megabytes of data, so the data itself counts as contact, but only above a minimum speed. Below
  * that, the nodes with working links must be free to elect a leader among themselves:
  *
- * - A large message is no contact, so the election timeout runs. It may still finish.
+ * - A large message is no contact, so the election timeout runs.
  * - Small messages would each renew the leader's lease, however outdated they are. So the link is
  *   closed, which discards its queue, and the leader sends the entries again in large messages.
  */
@@ -30,6 +30,8 @@ export class Backlog {
   /** When the last chunk arrived, and the last one that completed a frame. */
   #lastChunkMs: number;
   #completedMs: number;
+  /** When the last silence ended. It can be a pause of either process, and shows no speed. */
+  #resumedMs = Number.NEGATIVE_INFINITY;
 
   constructor(
     private readonly limits: LinkLimits,
@@ -45,6 +47,7 @@ export class Backlog {
   onChunk(bytes: number, continuesFrame: boolean, nowMs: number): BacklogSignal | null {
     const { backlogReportMs, connection, largeMessageMs } = this.limits;
     const sample = this.#withinFrames;
+    if (nowMs - this.#lastChunkMs > connection.pingIntervalMs) this.#resumedMs = nowMs;
     this.#lastChunkMs = nowMs;
     sample.bytes += bytes;
     this.#sincePong.bytes += bytes;
@@ -56,7 +59,8 @@ export class Backlog {
     if (lateMs <= 0) return null;
     const isLarge = continuesFrame && nowMs - this.#completedMs >= largeMessageMs;
     if (isLarge || this.#isFastEnough(this.#sincePong, nowMs)) return "keepAlive";
-    return lateMs > connection.silenceTimeoutMs ? "tooSlow" : null;
+    const slowMs = Math.min(lateMs, nowMs - this.#resumedMs);
+    return slowMs > connection.silenceTimeoutMs ? "tooSlow" : null;
   }
 
   onFrameCompleted(): void {

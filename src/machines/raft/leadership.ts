@@ -105,14 +105,17 @@ export function forgetHeard(context: RaftContext): RaftUpdate {
  * "The leader stops accepting new client requests", brings the target's log up to date, and "sends
  * a TimeoutNow request to the target server" (Thesis §3.10).
  */
-export const beginTransfer = (context: RaftContext, { to }: On<"transfer.requested">): RaftUpdate =>
-  transferTo(context, transferTarget(context, to));
-
-export const endTransfer = (context: RaftContext): RaftUpdate => transferTo(context, null);
-
-function transferTo({ leadership }: RaftContext, to: NodeId | null): RaftUpdate {
+export function beginTransfer(context: RaftContext, event: On<"transfer.requested">): RaftUpdate {
+  const { leadership } = context;
   assert(leadership !== null, "only a leader transfers its leadership");
-  return { context: { leadership: { ...leadership, transferTo: to } } };
+  const to = transferTarget(context, event.to);
+  const lastTransfer = to === null ? null : ({ to, cause: "requested", checks: 0 } as const);
+  return { context: { leadership: { ...leadership, transferTo: to }, lastTransfer } };
+}
+
+export function endTransfer({ leadership }: RaftContext): RaftUpdate {
+  assert(leadership !== null, "only a leader transfers its leadership");
+  return { context: { leadership: { ...leadership, transferTo: null } } };
 }
 
 const isFullyReplicated = ({ leadership, log }: RaftContext, id: NodeId): boolean =>

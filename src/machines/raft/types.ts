@@ -69,8 +69,8 @@ export interface RaftContext {
   readonly isDiskHung: boolean;
   readonly election: Election | null;
   readonly leadership: Leadership | null;
-  /** This leader's last automatic transfer. It survives a re-election, but not a successor. */
-  readonly lastTransfer: AutomaticTransfer | null;
+  /** This leader's last transfer, if recent. It survives a re-election, but not a successor. */
+  readonly lastTransfer: TransferAttempt | null;
   /** This node's transfers to each voter because of its priority, in any term. */
   readonly priorityAttempts: ReadonlyMap<NodeId, number>;
   /** The newest local snapshot. Invariant: `snapshot.lastIndex >= log.baseIndex`. */
@@ -163,10 +163,10 @@ export interface WaitingRead {
   readonly token: { readonly round: number; readonly readIndex: LogIndex } | null;
 }
 
-/** A transfer that the leader started by itself, and the number of quorum checks since then. */
-export interface AutomaticTransfer {
+/** An attempt to transfer leadership, and the number of quorum checks since then. */
+export interface TransferAttempt {
   readonly to: NodeId;
-  readonly cause: "disk_full" | "disk_hung" | "priority";
+  readonly cause: "requested" | "disk_full" | "disk_hung" | "priority";
   readonly checks: number;
 }
 

@@ -106,12 +106,11 @@ function whyElected({ after, cause }: RaftChange, before: RaftContext): Reason {
   return because({ kind: "won", term: after.currentTerm, nodes, voters: votersOf(after).length });
 }
 
-function whyStillLeader({ after, cause, to }: RaftChange, before: RaftContext): Reason {
+function whyStillLeader({ after, to }: RaftChange, before: RaftContext): Reason {
   switch (to) {
     case "leader.transferring": {
-      const isRequested = typeof cause !== "string" && cause.type === "transfer.requested";
       const node = after.leadership?.transferTo ?? 0;
-      const code = isRequested ? "requested" : (after.lastTransfer?.cause ?? "requested");
+      const code = after.lastTransfer?.cause ?? "requested";
       return because({ kind: "transferring", node, code });
     }
     case "leader.leaving":

@@ -8,7 +8,7 @@ import { assert } from "../../../base/assert";
 import type { NodeId } from "../../../model/types";
 import { majority, votersOf } from "../context";
 import { restartCatchUp } from "../membership";
-import type { AutomaticTransfer, On, RaftContext, RaftUpdate } from "../types";
+import type { On, RaftContext, RaftUpdate, TransferAttempt } from "../types";
 import { isResponsive, orderSuccessors, priorityOf } from "./successors";
 
 /**
@@ -20,7 +20,7 @@ export const TRANSFER_RETRY_CHECKS = 10;
 /** How long a voter with a higher priority must keep up before it gets the leadership. */
 export const PRIORITY_WAIT = { msMin: 10_000, timeoutsMin: 20, msMax: 600_000 } as const;
 
-type Plan = Omit<AutomaticTransfer, "checks">;
+type Plan = Omit<TransferAttempt, "checks">;
 
 /** Returns the transfer that this leader should start now, or null. */
 export function planTransfer(context: RaftContext): Plan | null {
@@ -79,10 +79,11 @@ export function forgetAttempts(context: RaftContext, { node }: On<"leader.lasted
   return { context: { priorityAttempts: new Map(attempts) } };
 }
 
-/** Counts a quorum check toward the retry of a failed transfer. */
-export const countCheck = ({ lastTransfer: last }: RaftContext): RaftUpdate => ({
-  context: { lastTransfer: last && { ...last, checks: last.checks + 1 } },
-});
+/** Counts a quorum check toward the retry of a failed transfer, and forgets it after that. */
+export function countCheck({ lastTransfer: last }: RaftContext): RaftUpdate {
+  const isRecent = last !== null && last.checks < TRANSFER_RETRY_CHECKS;
+  return { context: { lastTransfer: isRecent ? { ...last, checks: last.checks + 1 } : null } };
+}
 
 export const noteFilled = (
   { fullDisks }: RaftContext,

@@ -14,7 +14,7 @@ export function orderSuccessors(context: RaftContext): readonly NodeId[] {
   const criteria: readonly ((id: NodeId) => number)[] = [
     (id) => Number(!fullDisks.has(id)),
     (id) => Number(isCaughtUp(leadership, id)),
-    // This node still leads, so its last automatic transfer has failed.
+    // This node still leads, so its last transfer has failed.
     (id) => Number(id !== lastTransfer?.to),
     (id) => priorityOf(context, id),
     (id) => leadership.matchIndex.get(id) ?? 0,
@@ -45,12 +45,12 @@ export const isResponsive = ({ responded, respondedBefore }: Leadership, id: Nod
   responded.has(id) || respondedBefore.has(id);
 
 /**
- * Whether the peer is responsive, and has finished its current round of replication or kept up in
- * the last one; see `advanceCatchUp`. Under writes, a distant peer is always a few entries behind.
+ * Whether the peer is responsive, and has finished its current or its last round of replication in
+ * time; see `advanceCatchUp`. Under writes, a distant peer is always a few entries behind.
  */
 export function isCaughtUp(leadership: Leadership, id: NodeId): boolean {
-  const { target, roundsKeptUp } = leadership.catchUp.get(id) ?? { target: 0, roundsKeptUp: 0 };
-  const hasFinished = (leadership.matchIndex.get(id) ?? 0) >= target;
+  const { checks = 0, roundsKeptUp = 0, target = 0 } = leadership.catchUp.get(id) ?? {};
+  const hasFinished = checks === 0 && (leadership.matchIndex.get(id) ?? 0) >= target;
   return isResponsive(leadership, id) && (hasFinished || roundsKeptUp > 0);
 }
 
