@@ -18,6 +18,7 @@ export const ELECTION_RESTRICTION = "election restriction";
 export const LEADER_COMPLETENESS = leaderCompleteness.name;
 export const TRANSFER_TARGET = "transfer to an up-to-date server";
 export const PLANNED_TRANSFER = "planned transfer";
+export const PRIORITY_TRANSFERS = "only a higher priority causes a transfer, after a wait";
 
 // Replication and reads
 export const MONOTONIC_STATE = "monotonic state";
@@ -126,6 +127,9 @@ export const BUDGET_SHARES = "fair shares of budgets";
 // Liveness of the cluster
 /** Violated by a cluster that does not recover. */
 export const PROGRESS = "the cluster makes progress";
+export const MAJORITY_SERVES = "a healthy majority serves";
+export const OUTAGE_ENDS = "an outage ends with its cause";
+export const READINESS = "one of all-ready nodes can stop";
 export const TIME_ADVANCES = "virtual time advances";
 export const STABLE_TERMS = "stable terms";
 export const CHECK_QUORUM = "an isolated leader steps down";
@@ -136,6 +140,7 @@ export const LONE_VOTER_LEADS = "a lone voter leads at once";
 export const LOST_LEADER_FORGOTTEN = "a lost leader is forgotten";
 export const FAILOVER = "fast failover";
 export const TRANSFER_COMPLETES = "a leadership transfer completes";
+export const PREFERRED_LEADS = "leadership settles on the highest priority";
 export const STALLS = "stalls are reported and resolved";
 export const FULL_DISK_LIVENESS = "full disks are handled";
 export const LOG_TRUNCATED = "the log is truncated";

@@ -29,6 +29,8 @@ import { drawConditions } from "./conditions";
 import { drawDamage } from "./draw-damage";
 import { drawLimits } from "./draw-limits";
 import { drawNaming, drawNamingActions } from "./draw-naming";
+import { drawFaultPhase } from "./liveness/fault-phases";
+import { drawPriorities } from "./priorities";
 import type {
   Action,
   ActionKind,
@@ -103,7 +105,11 @@ export function drawScenario(seed: string): Scenario {
   all.push(...drawDamage(random.fork("damage"), { setup, id: all.length }, pace.durationMs));
   return {
     seed,
-    setup,
+    setup: {
+      ...setup,
+      ...drawFaultPhase(random.fork("lasting faults")),
+      ...drawPriorities(random.fork("priority"), pace.durationMs),
+    },
     durationMs: pace.durationMs,
     actions: all.sort((a, b) => a.atMs - b.atMs || a.id - b.id),
     core: drawCore(random.fork("core"), setup),

@@ -227,6 +227,11 @@ const marks: Readonly<Record<string, Mark>> = {
     const isFull = last?.cause === "disk_full" && transferTo === last.to;
     return isFull && after.votedFor === transferTo;
   }),
+  "a leader transferred leadership to a higher priority": sometimesChanged((_, after, before) => {
+    const last = before?.leadership ? before.lastTransfer : null;
+    return last?.cause === "priority" && after.votedFor === last.to;
+  }),
+  "a node found that its disk hangs": sometimesChanged((_, after) => after.isDiskHung),
   "a node with a full disk was elected": sometimesChanged((_, after, before) =>
     Boolean(after.leadership && !before?.leadership && after.fullDisks.has(after.id)),
   ),

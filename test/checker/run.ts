@@ -24,6 +24,7 @@ import { WrongCopies } from "./liveness/wrong-copies";
 import { Fold } from "./models/fold";
 import { Freshness } from "./models/freshness";
 import { LogOrder } from "./models/log-order";
+import { Priorities } from "./priorities";
 import type { Action, Scenario, Target } from "./scenario";
 import { AccountHolders, withAccounts } from "./workloads/account-holders";
 import { Clients } from "./workloads/clients";
@@ -49,6 +50,7 @@ export class Run implements World {
   readonly fold: Fold;
   /** The nodes that have not been upgraded yet. */
   readonly earlier: EarlierVersion;
+  readonly priorities = new Priorities(this);
   readonly order: LogOrder;
   readonly freshness: Freshness;
   readonly clients: Clients;
@@ -70,6 +72,8 @@ export class Run implements World {
   readonly lockClients: LockClients;
   /** Nodes whose disks have hung: only a restart frees them. */
   readonly stuck = new Set<SimulatedNode>();
+  /** Nodes that the supervisor of the liveness phase does not restart. */
+  readonly keptDown = new Set<SimulatedNode>();
   /** Number of actions performed, by kind. */
   readonly done = new Map<string, number>();
   readonly scenario: Scenario;
@@ -149,7 +153,9 @@ export class Run implements World {
     this.cluster.observe(this.operators.observer);
     if (setup.churn) this.cluster.observe(new WantedChanges(this).observer);
     this.cluster.network.faults = setup.network;
-    for (const node of this.cluster.nodes) this.useOwnDisk(node);
+    this.cluster.observe(this.priorities.observer);
+    this.earlier.onUpgraded = this.priorities.assign;
+    for (const node of this.cluster.nodes) this.#equip(node);
     scheduleConditions(this.cluster, setup);
   }
 
@@ -225,6 +231,11 @@ export class Run implements World {
     this.#rolledBack.delete(node);
   }
 
+  #equip(node: SimulatedNode): void {
+    this.useOwnDisk(node);
+    this.priorities.assign(node);
+  }
+
   /** Restores the scenario's normal sync latency on a node. */
   useOwnDisk(node: SimulatedNode): void {
     const { syncMsMean } = this.scenario.setup;
@@ -260,7 +271,7 @@ export class Run implements World {
   recruit(): SimulatedNode | null {
     if (this.cluster.nodes.length >= NODES_MAX) return null;
     const node = this.cluster.addNode();
-    this.useOwnDisk(node);
+    this.#equip(node);
     return node;
   }
 

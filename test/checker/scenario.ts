@@ -10,6 +10,7 @@ import type { NetworkFaults } from "../../src/simulation/network/network";
 import type { Seeded } from "../../src/simulation/runtime/seeded";
 import type { Conditions } from "./conditions";
 import type { DrawnLimits } from "./draw-limits";
+import type { FaultPhase } from "./liveness/fault-phases";
 import type { Run } from "./run";
 
 /** The cluster settings of a scenario. */
@@ -24,6 +25,10 @@ export interface Setup extends DrawnLimits {
   readonly syncMsMean: number;
   /** Slow hardware, which the liveness phase does not heal. */
   readonly conditions?: Conditions;
+  /** A phase with lasting faults, which starts the liveness phase. */
+  readonly faultPhase?: FaultPhase | undefined;
+  /** The `--leader-priority` of each host. */
+  readonly priorities?: readonly number[] | undefined;
   readonly segmentBytesMax: number;
   /** Defaults to the simulator's settings. */
   readonly snapshots?: SnapshotSetup;

@@ -101,6 +101,8 @@ const simplerSetups: readonly ((scenario: Scenario) => Scenario)[] = [
   (scenario) => withNodes(scenario, Math.max(1, scenario.setup.nodes - 1)),
   (scenario) => withSetup(scenario, { streams: scenario.setup.naming !== undefined }),
   (scenario) => withSetup(scenario, { isEarlier: false }),
+  (scenario) => withSetup(scenario, { faultPhase: undefined }),
+  (scenario) => withSetup(scenario, { priorities: undefined }),
   (scenario) => withSetup(scenario, { network: calmNetwork }),
   (scenario) => {
     const { network } = scenario.setup;

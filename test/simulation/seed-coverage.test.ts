@@ -14,6 +14,10 @@ const FEATURES: Readonly<Record<string, (setup: Setup) => unknown>> = {
   "an upgrade from level 5": ({ earlierLevel }) => earlierLevel,
   "a memory quota": ({ quotaBytes }) => quotaBytes,
   "the production links": ({ streams }) => streams,
+  "leader priorities": ({ priorities }) => priorities,
+  "a faulty minority": ({ faultPhase }) => faultPhase === "faultyMinority",
+  "a long outage": ({ faultPhase }) => faultPhase === "longOutage",
+  "a check of readiness": ({ faultPhase }) => faultPhase === "readiness",
   "low limits": ({ isCramped }) => isCramped,
 };
 

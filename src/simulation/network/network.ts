@@ -50,6 +50,8 @@ export const calmNetwork: NetworkFaults = {
 export interface LinkSpeed {
   readonly latencyMs: number;
   readonly bytesPerMs: number;
+  /** The default of 4 KiB saves events, but leaves long gaps on a very slow link. */
+  readonly packetBytes?: number;
 }
 
 /** Returns a node's initial address. */

@@ -154,7 +154,7 @@ export const RETRANSMIT_MS = 200;
 const SPLIT_PROBABILITY = 0.3;
 /** Later chunks of one write arrive this many times faster than the first. */
 const CHUNK_SPEEDUP = 10;
-/** A slow link carries data in packets of this size. */
+/** A slow link carries data in packets of this size by default. */
 const PACKET_BYTES = 4096;
 const FULL_SPEED: LinkSpeed = { latencyMs: 0, bytesPerMs: Number.POSITIVE_INFINITY };
 
@@ -197,10 +197,11 @@ export class StreamPipe {
     return taken;
   }
 
-  #transmit(bytes: Uint8Array, { bytesPerMs, latencyMs }: LinkSpeed): void {
+  #transmit(bytes: Uint8Array, speed: LinkSpeed): void {
+    const { bytesPerMs, latencyMs, packetBytes = PACKET_BYTES } = speed;
     const { clock } = this.wire;
-    for (let offset = 0; offset < bytes.length; offset += PACKET_BYTES) {
-      const packet = bytes.subarray(offset, offset + PACKET_BYTES);
+    for (let offset = 0; offset < bytes.length; offset += packetBytes) {
+      const packet = bytes.subarray(offset, offset + packetBytes);
       this.#packets.push(packet);
       this.#packetBytes += packet.length;
       this.#busyUntilMs = Math.max(this.#busyUntilMs, clock.nowMs) + packet.length / bytesPerMs;

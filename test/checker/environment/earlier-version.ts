@@ -24,6 +24,7 @@ const LEVEL_5_HELLO = { levelMax: THIRD_RELEASE_LEVEL };
 const LEVEL_5_LIMITS = { proposedLevelMax: THIRD_RELEASE_LEVEL };
 
 export class EarlierVersion {
+  onUpgraded: (node: SimulatedNode) => void = () => {};
   readonly #nodes = new Set<NodeId>();
 
   /** The first `founders` nodes are of this version. */
@@ -37,8 +38,9 @@ export class EarlierVersion {
   readonly runsOn = ({ id }: Pick<SimulatedNode, "id">): boolean => this.#nodes.has(id);
 
   /** Upgrades a node at its next start. */
-  upgrade({ id }: SimulatedNode): void {
-    this.#nodes.delete(id);
+  upgrade(node: SimulatedNode): void {
+    this.#nodes.delete(node.id);
+    this.onUpgraded(node);
   }
 
   /** The recipe of a cluster in which some nodes are of this version. */

@@ -51,9 +51,9 @@ const isBlank = ({ globalState }: Run, node: SimulatedNode): boolean =>
  * catch up or be bound may join a quorum of other nodes, unless all of those are blank: blank nodes
  * would wait for the non-voting node's log.
  */
-export function coreOf(run: Run): readonly SimulatedNode[] {
-  const { cluster, configuration, globalState, isDamaged, mustCatchUp, scenario } = run;
-  const isDrawn = ({ host }: SimulatedNode) => scenario.core.includes(host);
+export function coreOf(run: Run, drawn = run.scenario.core): readonly SimulatedNode[] {
+  const { cluster, configuration, globalState, isDamaged, mustCatchUp } = run;
+  const isDrawn = ({ host }: SimulatedNode) => drawn.includes(host);
   const hasCurrentAddress = (node: SimulatedNode) => hasAddressOf(configuration, node);
   // Prefer to exclude a moved node rather than the nodes that it cannot reach.
   const healthy = cluster.nodes
@@ -90,6 +90,20 @@ export function coreOf(run: Run): readonly SimulatedNode[] {
       (!isDamaged(node) || mayOnlyCatchUp(node)),
   );
   return [...core, ...guests];
+}
+
+export const isReady = ({ running }: SimulatedNode): boolean =>
+  running?.actor.handle.status.notReadyReason() === null;
+
+/**
+ * Returns the nodes of a core that count for a quorum, and how many of them may fail. A node that
+ * has lost entries counts once it is ready.
+ */
+export function quorumOf(run: Run, core: readonly SimulatedNode[]) {
+  const { configuration, isDamaged } = run;
+  const known = knownVoters(configuration);
+  const voters = core.filter((node) => isAmong(known, node) && (!isDamaged(node) || isReady(node)));
+  return { voters, spare: voters.length - majority(configuration.voters.length) };
 }
 
 /** Returns the removed nodes that can reach the core and so can be notified of their removal. */

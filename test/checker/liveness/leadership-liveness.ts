@@ -102,7 +102,7 @@ const requestTransfer = ({ process, running }: SimulatedNode): void =>
 
 /** Checks that nodes that reach a majority, but not the leader, do not keep deposing it. */
 export function checkStableTerms(run: Run, core: Core): boolean {
-  const { cluster, configuration, scenario } = run;
+  const { cluster, configuration, priorities, scenario } = run;
   const leader = cluster.leader();
   if (leader === null || !cluster.random.fork("still").chance(IDLE_CHANCE)) return false;
   const followers = votersAmong(run, core).filter((node) => node !== leader);
@@ -117,7 +117,15 @@ export function checkStableTerms(run: Run, core: Core): boolean {
   }
   const highest = () => Math.max(...cluster.nodes.map((node) => contextOf(node)?.currentTerm ?? 0));
   const before = highest();
-  cluster.run(scenario.setup.timing.electionTimeoutMs * IDLE_TIMEOUTS);
-  if (highest() - before <= TERMS_MAX && cluster.leader() !== null) return true;
+  const { electionTimeoutMs } = scenario.setup.timing;
+  const { transferCount } = priorities;
+  cluster.run(electionTimeoutMs * IDLE_TIMEOUTS);
+  // A voter that the leader still reaches may have a higher priority.
+  const transfers = priorities.transferCount - transferCount;
+  const hasLeader = cluster.runUntil(
+    () => cluster.leader() !== null,
+    transfers * electionTimeoutMs,
+  );
+  if (highest() - before <= TERMS_MAX + transfers && hasLeader) return true;
   return cluster.violate(STABLE_TERMS, `the term rose from ${before} to ${highest()}`);
 }

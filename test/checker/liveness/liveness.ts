@@ -1,9 +1,11 @@
 /**
  * The liveness phase. A random core of at least a majority is healed permanently, and all other
- * nodes are cut off from it. The cluster must then recover and stay available.
+ * nodes are cut off from it. The cluster must then recover and stay available. Some runs first go
+ * through one of the phases in `fault-phases.ts`.
  */
 
 import type { NodeHandle } from "../../../src/actors/node-handle";
+import { majority } from "../../../src/machines/raft/context";
 import { textToKey } from "../../../src/model/key";
 import { LEVEL_MAX } from "../../../src/model/levels";
 import { membersOf } from "../../../src/model/types";
@@ -24,6 +26,7 @@ import {
   checkRemovedNodesStop,
   removeAbsentMembers,
 } from "./departures";
+import { FAULT_PHASES } from "./fault-phases";
 import { checkFullDiskLiveness } from "./full-disk-liveness";
 import {
   checkDisksBound,
@@ -35,6 +38,7 @@ import {
 import { checkLimitsServed } from "./limit-liveness";
 import { checkLinksOpen } from "./link-liveness";
 import { checkAllEnroll } from "./named-nodes";
+import { checkPreferredLeader } from "./preferred-leader";
 import { checkPromptness } from "./promptness";
 import { isQuotaFull } from "./quota-space";
 import { checkSlowProgress } from "./slow-hardware";
@@ -54,25 +58,19 @@ const DIAGNOSIS_MS = 100;
 
 /** Heals the scenario's core, or `chosen`, and checks that the cluster recovers. */
 export function checkLiveness(run: Run, chosen?: Core): void {
+  if (chosen === undefined) {
+    if (run.scenario.setup.naming) enrollAll(run);
+    runFaultPhase(run);
+  }
   const core = chosen ?? settledCore(run);
   healCore(run, core);
   run.leaseHolders.killAll();
   if (run.exemptions.applies("noQuorum", core.length === 0)) return;
-  run.programs.moveTo(core);
-  run.queues.pause();
-  run.jobEditors.stop();
+  quietPrograms(run, core);
   const { cluster } = run;
   if (run.scenario.setup.conditions) checkSlowProgress(run, core, PROGRESS_MS_MAX);
   const healedMs = cluster.clock.nowMs;
-  const untilMs = healedMs + PROGRESS_MS_MAX;
-  let leader: SimulatedNode | null = null;
-  // Delayed messages may still depose the first leaders.
-  for (let leaderChanges = 0; leader === null || leader !== cluster.leader(); leaderChanges++) {
-    if (leaderChanges > LEADER_CHANGES_MAX) cluster.violate(PROGRESS, "no leader stays in place");
-    checkConvergence(run, core, untilMs - cluster.clock.nowMs);
-    leader = cluster.leader();
-    cluster.run(run.scenario.setup.timing.electionTimeoutMs * STABLE_TIMEOUTS);
-  }
+  checkLeaderStays(run, core);
   checkLeaderStepsDown(run, core);
   checkRemovedNodesStop(run, core);
   // Test reads first, because they must not depend on a write.
@@ -87,6 +85,7 @@ export function checkLiveness(run: Run, chosen?: Core): void {
   checkLearnersPromoted(run, core);
   checkAddressesUpdated(run, core);
   if (run.scenario.setup.churn) checkMembershipChange(run, core);
+  if (run.scenario.setup.priorities) checkPreferredLeader(run, core);
   checkStalenessKnown(run, core);
   checkLeadershipTransfer(run, core, withinQuota(run).write);
   checkFullDiskLiveness(run, core);
@@ -107,15 +106,51 @@ export function checkLiveness(run: Run, chosen?: Core): void {
   if (!checkStableTerms(run, core)) checkClientProgress(run, core);
 }
 
+/** Delayed messages may still depose the first leaders. So may a voter with a higher priority. */
+function checkLeaderStays(run: Run, core: Core): void {
+  const { cluster, priorities } = run;
+  let untilMs = cluster.clock.nowMs + PROGRESS_MS_MAX;
+  for (let leaderChanges = 0; leaderChanges <= LEADER_CHANGES_MAX; ) {
+    const { transferCount } = priorities;
+    checkConvergence(run, core, untilMs - cluster.clock.nowMs);
+    const leader = cluster.leader();
+    cluster.run(run.scenario.setup.timing.electionTimeoutMs * STABLE_TIMEOUTS);
+    if (leader !== null && leader === cluster.leader()) return;
+    if (priorities.transferCount === transferCount) leaderChanges++;
+    else untilMs = cluster.clock.nowMs + PROGRESS_MS_MAX;
+  }
+  cluster.violate(PROGRESS, "no leader stays in place");
+}
+
+/** Moves the programs to the core, and stops those whose writes would help a check. */
+function quietPrograms(run: Run, core: Core): void {
+  run.programs.moveTo(core);
+  run.queues.pause();
+  run.jobEditors.stop();
+}
+
+/** Heals every intact node, and hands over to the scenario's fault phase at the same instant. */
+function runFaultPhase(run: Run): void {
+  const { faultPhase } = run.scenario.setup;
+  if (faultPhase === undefined) return;
+  const intact = settledCore(
+    run,
+    run.cluster.nodes.map(({ host }) => host),
+  );
+  if (intact.length <= majority(run.configuration.voters.length)) return;
+  healCore(run, intact);
+  quietPrograms(run, intact);
+  FAULT_PHASES[faultPhase](run, intact, PROGRESS_MS_MAX);
+}
+
 /**
  * Lets pending membership changes settle, and returns the resulting core. A change appended in the
  * meantime may need other nodes or remove core nodes, in which case the core is selected again.
  */
-function settledCore(run: Run): Core {
+function settledCore(run: Run, drawn = run.scenario.core): Core {
   const { cluster, globalState } = run;
-  if (run.scenario.setup.naming) enrollAll(run);
   const healed = new Set<SimulatedNode>();
-  let core = coreOf(run);
+  let core = coreOf(run, drawn);
   while (run.scenario.setup.churn && core.some((node) => !healed.has(node))) {
     const asked = core;
     for (const node of asked) healed.add(node);
@@ -123,7 +158,7 @@ function settledCore(run: Run): Core {
     cluster.run(PENDING_CHANGES_MS);
     const settledMs = PROGRESS_MS_MAX + recoveryDelayMs(run.scenario.setup);
     cluster.runUntil(() => globalState.pendingOf(asked).length === 0, settledMs);
-    core = coreOf(run);
+    core = coreOf(run, drawn);
   }
   return core;
 }
@@ -145,7 +180,7 @@ export function enrollAll(run: Run): void {
   checkAllEnroll(run);
 }
 
-function healCore(run: Run, core: Core): void {
+export function healCore(run: Run, core: Core): void {
   const { cluster } = run;
   run.calm();
   const healed = [...core, ...leaversOf(run, core)];
@@ -155,7 +190,9 @@ function healCore(run: Run, core: Core): void {
   cluster.observe({
     onEnded(node, { kind }) {
       if (!core.includes(node) || kind === "removed") return;
-      cluster.clock.schedule(ATTEMPT_MS, () => node.boot());
+      cluster.clock.schedule(ATTEMPT_MS, () => {
+        if (!run.keptDown.has(node)) node.boot();
+      });
     },
   });
   cluster.act(() => {

@@ -15,7 +15,7 @@ import { isQuotaFull } from "./quota-space";
 type Core = readonly SimulatedNode[];
 
 /** A request is forwarded, waits for the batch in flight and a running sync, and is replicated. */
-const REQUEST_EXCHANGES_MAX = 5;
+export const REQUEST_EXCHANGES_MAX = 5;
 const REQUEST_MS = 2000;
 const RETRY_MS = 500;
 /** At 1 Mbit/s, it occupies a link for more than two election timeouts. */
@@ -36,11 +36,14 @@ export function checkSlowProgress(run: Run, core: Core, progressMs: number): voi
   const bytes = conditions?.bytesPerMs && quotaBytes === undefined ? largestBytes : SMALL_BYTES;
   const leaderTerm = () => inspect(cluster.leader())?.context.currentTerm;
   serve(core, 0);
-  for (let leaders = 1; ; leaders++) {
+  for (let leaders = 1; ; ) {
     const term = leaderTerm();
+    const { transferCount } = run.priorities;
     serve(core.slice(0, 1), bytes);
     if (term !== undefined && term === leaderTerm()) break;
-    if (leaders === LEADERS_MAX) cluster.violate(STABLE_TERMS, "every write causes an election");
+    // The write did not cause this election.
+    if (run.priorities.transferCount > transferCount) continue;
+    if (leaders++ === LEADERS_MAX) cluster.violate(STABLE_TERMS, "every write causes an election");
   }
   // The supervisor of the liveness phase restarts it.
   cluster.act(() => cluster.leader()?.kill());
@@ -104,7 +107,7 @@ export function demandService(run: Run, nodes: Core, bytes: number, progressMs: 
 }
 
 /** A set of a unique value, or a delete if `bytes` is 0 or does not fit the quota. */
-function writeOf(run: Run, { host }: SimulatedNode, bytes: number) {
+export function writeOf(run: Run, { host }: SimulatedNode, bytes: number) {
   const target = { key: textToKey("slow"), condition: null, idempotencyKey: null };
   if (bytes === 0 || isQuotaFull(run, bytes, 1)) return toCommand({ op: "delete", ...target });
   const text = `slow-${host}-${run.cluster.clock.nowMs}`.padEnd(bytes, ".");

@@ -42,6 +42,7 @@ import { indexBeforeTerm } from "./index-before-term";
 import { indexReused } from "./index-reused";
 import { installLostInCampaign } from "./install-lost-in-campaign";
 import { jobEditMutants } from "./job-edits";
+import { lastingFaultMutants } from "./lasting-faults";
 import { lateCompletion } from "./late-completion";
 import { leaderNeverForgotten } from "./leader-never-forgotten";
 import { learnerCampaigns } from "./learner-campaigns";
@@ -120,6 +121,7 @@ export const mutants: readonly Mutant[] = [
   leaderNeverForgotten,
   removedHeard,
   noLease,
+  ...lastingFaultMutants,
   noPreVote,
   equalTimeouts,
   oldTermCommitted,

@@ -3,12 +3,20 @@ import { defaultProgressLimits } from "../../../src/actors/health/progress-monit
 import {
   beginAutomaticTransfer,
   PRIORITY_WAIT,
+  planTransfer,
   TRANSFER_RETRY_CHECKS,
 } from "../../../src/machines/raft/policy/automatic-transfer";
+import type { RaftContext } from "../../../src/machines/raft/types";
 import type { SimulatedNode } from "../../../src/simulation/node/node";
 import { inspect } from "../../support/inspect";
-import { STABLE_TERMS, TRANSFER_COMPLETES } from "../check-names";
+import {
+  PREFERRED_LEADS,
+  PRIORITY_TRANSFERS,
+  STABLE_TERMS,
+  TRANSFER_COMPLETES,
+} from "../check-names";
 import { DEFAULT_TIMING } from "../conditions";
+import { checkPreferredLeader } from "../liveness/preferred-leader";
 import { type Mutant, rule } from "./mutant";
 import type { Script, Stage } from "./script";
 import { stableTerms } from "./stable-terms";
@@ -108,7 +116,31 @@ export const crashingFavorite = settled((stage, { leader, second }) => {
   demandLeader(stage, second, SPARE_MS);
 });
 
+const belowEquals = (context: RaftContext) => ({ ...context, priority: context.priority - 1 });
+
 export const successorMutants: readonly Mutant[] = [
+  {
+    id: "priority-ignored",
+    bug: "A leader never transfers leadership to a voter with a higher priority.",
+    source: "etcd-io/etcd#7566",
+    caughtBy: [PREFERRED_LEADS],
+    guards: { hasBetterLeader: () => false },
+    script: settled((stage, { second }) => {
+      setPriority(stage, second, 80);
+      checkPreferredLeader(stage.run, stage.kit.nodes);
+    }),
+  },
+  {
+    id: "equal-priority-takes-over",
+    bug: "A leader also transfers leadership to a voter with its own priority.",
+    source: "ours",
+    caughtBy: [PRIORITY_TRANSFERS],
+    guards: { hasBetterLeader: ({ context }) => planTransfer(belowEquals(context)) !== null },
+    actions: {
+      beginAutomaticTransfer: rule((context) => beginAutomaticTransfer(belowEquals(context))),
+    },
+    script: settled(({ kit, run }) => checkPreferredLeader(run, kit.nodes)),
+  },
   {
     id: "priority-wait-stays-short",
     bug: "Leadership returns to a node that keeps crashing as quickly as the first time.",

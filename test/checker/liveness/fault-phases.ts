@@ -1,0 +1,190 @@
+/**
+ * Liveness while faults last, and after they have lasted for minutes. These phases start with all
+ * intact nodes healed, and end that way. None of them requires a stable leader.
+ */
+import type { SimulatedNode } from "../../../src/simulation/node/node";
+import type { Seeded } from "../../../src/simulation/runtime/seeded";
+import { MAJORITY_SERVES, OUTAGE_ENDS, READINESS } from "../check-names";
+import { exchangeMs, recoveryDelayMs } from "../conditions";
+import type { Run } from "../run";
+import type { Setup } from "../scenario";
+import { isReady, quorumOf } from "./core";
+import { LastingFaults, LOAD_BYTES } from "./lasting-faults";
+import { catchUpMs, demandService } from "./slow-hardware";
+import { RETRY_MS_MAX, Traffic } from "./traffic";
+
+type Nodes = readonly SimulatedNode[];
+
+// The bounds repeat the documented numbers, so that a slower product fails the checks.
+
+/** A stall or a hung disk is noticed after 6 s, by a check that runs every 500 ms. */
+const STALL_MS_MAX = 6000 + 2 * 500;
+/** In election timeouts: the lease and a first timeout take 3, and two split votes 2 and 4. */
+const ELECTION_TIMEOUTS_MAX = 9;
+/** In election timeouts: a timeout is drawn from [1, 2), and the back-off multiplies it by 8. */
+const BACKED_OFF_TIMEOUTS_MAX = 16;
+/** A dead link is noticed after 3 s, and dialed again within 1 s. */
+const RECONNECT_MS_MAX = 4000;
+
+/** The time that slow hardware adds to a bound. */
+const slowMs = (run: Run): number => recoveryDelayMs(run.scenario.setup) + catchUpMs(run);
+
+/**
+ * How long a faulty minority may block a healthy majority. At worst, a faulty leader keeps contact
+ * until it notices its stall, and an election follows. That takes 13 s with default flags.
+ */
+export function minorityOutageMsMax(run: Run): number {
+  const { setup } = run.scenario;
+  const electionMs = ELECTION_TIMEOUTS_MAX * setup.timing.electionTimeoutMs;
+  return STALL_MS_MAX + electionMs + RETRY_MS_MAX + slowMs(run) + exchangeMs(setup, LOAD_BYTES);
+}
+
+/**
+ * How long an outage may outlast its cause. A backed-off timeout runs out while the links reopen,
+ * and another follows a split vote. That takes 17.5 s with default flags.
+ */
+export function recoveryMsMax(run: Run): number {
+  const timeoutMs = BACKED_OFF_TIMEOUTS_MAX * run.scenario.setup.timing.electionTimeoutMs;
+  return Math.max(RECONNECT_MS_MAX, timeoutMs) + timeoutMs + RETRY_MS_MAX + slowMs(run);
+}
+
+/** Long enough for a stall and its consequences. */
+const SHORT_FAULT_MS = 10_000;
+const LONG_FAULTS_MS = [60_000, 120_000, 180_000] as const;
+const LONG_MINORITY_CHANCE = 0.08;
+const LEADER_CHANCE = 0.75;
+
+/** Returns the voters in a random order, often with the leader first. */
+function shuffleVoters(run: Run, nodes: Nodes, random: Seeded): Nodes {
+  const voters = random.shuffled(quorumOf(run, nodes).voters);
+  const first = random.chance(LEADER_CHANCE) ? run.cluster.leader() : null;
+  return voters.sort((a, b) => Number(b === first) - Number(a === first));
+}
+
+/** The healthy nodes must serve throughout `durationMs`. It ends the faults afterwards. */
+export function checkMajorityServes(
+  run: Run,
+  healthy: Nodes,
+  faults: LastingFaults,
+  { durationMs = SHORT_FAULT_MS, firstExtraMs = 0 } = {},
+): void {
+  const traffic = new Traffic(run, healthy);
+  const boundMs = minorityOutageMsMax(run);
+  const demand = { check: MAJORITY_SERVES, boundMs, faults: faults.injected } as const;
+  traffic.demand({ ...demand, boundMs: boundMs + firstExtraMs });
+  traffic.demand(demand, durationMs);
+  traffic.stop();
+  faults.end();
+}
+
+/** First the majority recovers beside a faulty minority. Then another minority fails. */
+function faultyMinority(run: Run, nodes: Nodes, progressMs: number): void {
+  const random = run.cluster.random.fork("faulty minority");
+  const longMs = random.chance(LONG_MINORITY_CHANCE) ? random.pick(LONG_FAULTS_MS) : undefined;
+  for (const round of [{ durationMs: 0, firstExtraMs: progressMs }, { durationMs: longMs }]) {
+    const faults = new LastingFaults(run, nodes, random);
+    const voters = shuffleVoters(run, nodes, random);
+    const minority = voters.slice(0, quorumOf(run, nodes).spare);
+    for (const victim of minority) faults.injectAny(victim);
+    const leader = run.cluster.leader();
+    if (leader !== null && round.durationMs !== 0 && run.scenario.setup.streams) {
+      faults.load(leader, random.pick([LOAD_BYTES, LOAD_BYTES, 20_000, 1000]));
+    }
+    checkMajorityServes(run, voters.slice(minority.length), faults, round);
+    demandService(run, nodes, 0, progressMs);
+  }
+}
+
+/** Lets the faults last for `durationMs` and ends them. The nodes must then serve again. */
+export function checkOutageEnds(
+  run: Run,
+  nodes: Nodes,
+  faults: LastingFaults,
+  durationMs: number,
+): void {
+  const traffic = new Traffic(run, nodes);
+  run.cluster.run(durationMs);
+  faults.end();
+  traffic.demand({ check: OUTAGE_ENDS, boundMs: recoveryMsMax(run), faults: faults.injected });
+  traffic.stop();
+}
+
+/** A minority is down for minutes, and one of the remaining voters is faulty. */
+function longOutage(run: Run, nodes: Nodes, progressMs: number): void {
+  const random = run.cluster.random.fork("long outage");
+  demandService(run, nodes, 0, progressMs);
+  const faults = new LastingFaults(run, nodes, random);
+  const voters = shuffleVoters(run, nodes, random);
+  const { spare } = quorumOf(run, nodes);
+  for (const victim of voters.slice(0, spare)) faults.keepDown(victim);
+  for (const victim of voters.slice(spare, spare + 1)) {
+    if (random.chance(0.6)) faults.failSyncs(victim);
+    else faults.injectAny(victim);
+  }
+  checkOutageEnds(run, nodes, faults, random.pick(LONG_FAULTS_MS));
+  demandService(run, nodes, 0, progressMs);
+}
+
+/**
+ * Hangs the disks of `hung` under writes, and waits until that can be noticed. Like an operator, it
+ * then restarts these nodes if any node is unready, and stops `stopped` as soon as all are ready.
+ */
+export function checkReadiness(
+  run: Run,
+  nodes: Nodes,
+  { hung, stopped }: { readonly hung: Nodes; readonly stopped: SimulatedNode },
+  progressMs: number,
+): void {
+  const { cluster } = run;
+  const random = cluster.random.fork("stop");
+  const hangs = new LastingFaults(run, nodes, random);
+  const stop = new LastingFaults(run, nodes, random);
+  const traffic = new Traffic(run, nodes);
+  const boundMs = minorityOutageMsMax(run);
+  for (const victim of hung) hangs.hangDisk(victim);
+  traffic.demand({ check: MAJORITY_SERVES, boundMs, faults: hangs.injected });
+  traffic.demand({ check: MAJORITY_SERVES, boundMs, faults: hangs.injected }, STALL_MS_MAX);
+  if (!nodes.every(isReady)) hangs.end();
+  if (!cluster.runUntil(() => nodes.every(isReady), progressMs + slowMs(run))) {
+    cluster.violate(READINESS, `not all nodes become ready after ${hangs.injected.join("; ")}`);
+  }
+  stop.keepDown(stopped);
+  const faults = [...hangs.injected, ...stop.injected];
+  traffic.demand({ check: READINESS, boundMs, faults });
+  traffic.stop();
+  stop.end();
+  hangs.end();
+}
+
+/** As many disks hang as the cluster tolerates, so that it cannot spare the stopped node. */
+function readiness(run: Run, nodes: Nodes, progressMs: number): void {
+  const random = run.cluster.random.fork("readiness");
+  demandService(run, nodes, 0, progressMs);
+  const voters = shuffleVoters(run, nodes, random);
+  // The promise covers three or more voters, all of which are ready.
+  if (voters.length < Math.max(3, run.configuration.voters.length)) return;
+  const { spare } = quorumOf(run, nodes);
+  const roles = { hung: voters.slice(0, spare), stopped: random.pick(voters.slice(spare)) };
+  checkReadiness(run, nodes, roles, progressMs);
+  demandService(run, nodes, 0, progressMs);
+}
+
+/** Each phase takes the healed nodes, which are more than a quorum. */
+export const FAULT_PHASES = { faultyMinority, longOutage, readiness } as const;
+export type FaultPhase = keyof typeof FAULT_PHASES;
+
+/** Fractions of all runs. A phase makes its run a third longer, or more if it lasts minutes. */
+const PHASE_CHANCES: Readonly<Record<FaultPhase, number>> = {
+  faultyMinority: 0.13,
+  readiness: 0.05,
+  longOutage: 0.03,
+};
+
+export function drawFaultPhase(random: Seeded): Pick<Setup, "faultPhase"> {
+  let rest = random.next();
+  for (const [faultPhase, chance] of Object.entries(PHASE_CHANCES) as [FaultPhase, number][]) {
+    rest -= chance;
+    if (rest < 0) return { faultPhase };
+  }
+  return {};
+}
