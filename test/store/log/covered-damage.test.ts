@@ -2,6 +2,7 @@
 import { expect, test } from "bun:test";
 import { COMMAND_OVERHEAD_BYTES, encodeEntry } from "../../../src/codec/entries";
 import { type EntryDraft, logIndex, term } from "../../../src/model/types";
+import { recoverLog } from "../../../src/store/log/log-recovery";
 import {
   BATCH_HEADER_BYTES,
   encodeBatch,
@@ -96,6 +97,19 @@ test("a garbled range is skipped only if no needed entry follows in its segment"
   for (const _start of [1, 2]) {
     expect(rig.recover(snapshotAt(4))).toMatchObject({ log: { lastIndex: 4 }, lostUpTo: null });
   }
+});
+
+test("a garbled range is not skipped if a batch after the durable mark follows", () => {
+  const rig = new CutLogRig({ segmentBytesMax: 100_000 });
+  rig.open();
+  for (const _batch of [1, 2, 3, 4]) rig.appendDrafts([command()]);
+  rig.close();
+  for (let at = 0; at < 150; at++)
+    rig.disk.flipBit(rig.segmentNames[0], FIRST_BATCH_OFFSET + at, 1);
+  // The mark lags behind acknowledged writes, so only the header of batch 4 shows its entry.
+  const mark = { batch: 3, index: logIndex(3) };
+  const recover = () => recoverLog(rig.disk.mount(rig.clock), mark, snapshotAt(3));
+  expect(recover).toThrow("damaged at byte");
 });
 
 test("a lost sector within one covered value is skipped", () => {
