@@ -15,28 +15,54 @@ type Part = Uint8Array<ArrayBuffer>;
 
 export class BackupBucket implements BackupTarget {
   readonly location: string;
+  readonly #bucket: string;
   readonly #client: S3Client;
   /** Empty, or ends with a slash. */
   readonly #folder: string;
 
   constructor({ bucket, path }: S3Location, access: S3Access) {
+    this.#bucket = bucket;
     this.#client = new S3Client(bucket, access);
     this.#folder = path === "" || path.endsWith("/") ? path : `${path}/`;
     this.location = `s3://${bucket}/${this.#folder}`;
   }
 
   async list(prefix: string): Promise<readonly string[]> {
-    const names: string[] = [];
+    return [...(await this.locate(prefix)).keys()];
+  }
+
+  /**
+   * Maps the names that start with `prefix` to their URLs. Some servers store `a//b` as `a/b` and
+   * list it only as that, so both spellings are searched. Writes use only the given one.
+   */
+  async locate(prefix: string): Promise<ReadonlyMap<string, string>> {
+    const given = await this.#listFolder(this.#folder, prefix);
+    const merged = this.#folder.replaceAll(/\/+/g, "/");
+    if (merged === this.#folder) return given;
+    const others = await this.#listFolder(merged, prefix).catch((error) => {
+      // Where the spellings are different folders, an account can be limited to one of them.
+      if (error instanceof S3Error && error.code === "AccessDenied") return [];
+      throw error;
+    });
+    return new Map([...others, ...given]);
+  }
+
+  async #listFolder(folder: string, prefix: string): Promise<ReadonlyMap<string, string>> {
+    const urls = new Map<string, string>();
     let token: string | undefined;
     for (;;) {
       const query = {
         "list-type": "2",
-        prefix: this.#folder + prefix,
+        prefix: folder + prefix,
         ...(token && { "continuation-token": token }),
       };
       const xml = await this.#client.readXml({ method: "GET", key: "", query }, "ListBucketResult");
-      for (const key of readElements(xml, "Key")) names.push(key.slice(this.#folder.length));
-      if (readElements(xml, "IsTruncated")[0] !== "true") return names;
+      for (const key of readElements(xml, "Key")) {
+        // A server may return the keys of the merged spelling.
+        if (key.startsWith(folder))
+          urls.set(key.slice(folder.length), `s3://${this.#bucket}/${key}`);
+      }
+      if (readElements(xml, "IsTruncated")[0] !== "true") return urls;
       const [next] = readElements(xml, "NextContinuationToken");
       // The newest backups are listed last, so a partial listing would hide them.
       if (!next || next === token) {
@@ -66,7 +92,8 @@ export class BackupBucket implements BackupTarget {
   async #uploadParts(key: string, first: Part, rest: AsyncIterable<Part>): Promise<number> {
     const client = this.#client;
     const start = { method: "POST", key, query: { uploads: "" } } as const;
-    const started = await client.readXml(start, "InitiateMultipartUploadResult");
+    // Amazon's root element ends with `Result`, but rclone's does not.
+    const started = await client.readXml(start, "InitiateMultipartUpload");
     const query = { uploadId: readElements(started, "UploadId")[0] ?? "" };
     const listed: string[] = [];
     let sentBytes = 0;

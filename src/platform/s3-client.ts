@@ -90,7 +90,7 @@ export class S3Client {
     });
   }
 
-  /** Returns the XML of a response, which must be a `root` element. Throws `S3Error`. */
+  /** Returns the XML of a response, whose element's name must start with `root`. Throws `S3Error`. */
   readXml(request: S3Request, root: string): Promise<string> {
     return withRetries(async () => {
       const response = await this.#sendOnce(request);
@@ -150,7 +150,7 @@ export class S3Client {
   #toError({ key, method }: S3Request, { headers, ok, status }: Response, xml: string): S3Error {
     const [code = `HTTP ${status}`] = readElements(xml, "Code");
     const fallback = xml === "" ? "the response has no body" : "the response is not an S3 document";
-    const [message = fallback] = readElements(xml, "Message");
+    const [message = xml.includes("<Code>") ? code : fallback] = readElements(xml, "Message");
     const region = headers.get("x-amz-bucket-region") ?? readElements(xml, "Region")[0];
     const moved = region && region !== this.#region ? ` (the bucket is in ${region})` : "";
     const detail = `${method} ${this.#bucketUrl}/${key}: ${message.replace(/\.$/, "")}${moved}`;

@@ -4,7 +4,8 @@
  *
  *     balsa-<cluster>-<series>-<sequence>-<time>-r<revision>-i<log index>-w<writer>.backup
  *
- * Backups are ordered by series and sequence, never by time, because clocks can be wrong.
+ * Backups are ordered by series, revision and log index. Clocks can be wrong, and a sequence number
+ * counts only the backups that its writer could list, such as those in its local directory.
  */
 import type { ClusterId } from "../../model/types";
 import { RESTORE_STEP } from "../../store/directory/restore";
@@ -97,20 +98,46 @@ export function isForeign(name: string, writers: readonly string[]): boolean {
   return writer !== null && !writers.includes(writer);
 }
 
-/** Returns the complete backups among `names`, newest first. Two leaders can share a sequence. */
+const newestFirst = (a: StoredBackup, b: StoredBackup): number =>
+  b.series - a.series ||
+  b.revision - a.revision ||
+  b.lastIndex - a.lastIndex ||
+  b.sequence - a.sequence ||
+  b.wallMs - a.wallMs;
+
+/** Returns the complete backups among `names`, newest first. */
 export const findBackups = (names: readonly string[]): readonly StoredBackup[] =>
   names
     .flatMap((name) => {
       const backup = parseName(name);
       return backup?.name === name ? [backup] : [];
     })
-    .sort(
-      (a, b) =>
-        b.series - a.series ||
-        b.sequence - a.sequence ||
-        b.lastIndex - a.lastIndex ||
-        b.wallMs - a.wallMs,
-    );
+    .sort(newestFirst);
+
+/** Returns the newest backup with the highest sequence number of its series, for `nextBackup`. */
+export function findPredecessor(names: readonly string[]): StoredBackup | null {
+  const [newest, ...older] = findBackups(names);
+  if (newest === undefined) return null;
+  const sequence = older
+    .filter(({ series }) => series === newest.series)
+    .reduce((highest, backup) => Math.max(highest, backup.sequence), newest.sequence);
+  return { ...newest, sequence };
+}
+
+/**
+ * Finds a backup in the series of `newest` that cannot be an earlier state of it: it has a higher
+ * log index, or both its sequence number and its time are later. Writers that cannot list each
+ * other's backups start no new series for a clone or for lost writes.
+ */
+export const findDiverged = <Backup extends StoredBackup>(
+  newest: StoredBackup,
+  backups: readonly Backup[],
+): Backup | null =>
+  backups.find((backup) => {
+    if (backup.series !== newest.series) return false;
+    const seemsLater = backup.sequence > newest.sequence && backup.wallMs > newest.wallMs;
+    return isBehind(newest, backup) || (seemsLater && backup.revision < newest.revision);
+  }) ?? null;
 
 /**
  * Finds the place where one writer was behind another's backup, in one cluster's backups, newest
@@ -211,7 +238,7 @@ export function findExpired(
 ): readonly string[] {
   const isAbandoned = (name: string) => {
     const partial = name.endsWith(PARTIAL_SUFFIX) ? parseName(name) : null;
-    return partial?.series === uploaded.series && partial.sequence <= uploaded.sequence;
+    return partial?.series === uploaded.series && newestFirst(uploaded, partial) <= 0;
   };
   const ofSeries = findBackups(names).filter(({ series }) => series === uploaded.series);
   return [...ofSeries.slice(keep).map(({ name }) => name), ...names.filter(isAbandoned)];

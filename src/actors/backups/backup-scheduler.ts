@@ -5,6 +5,8 @@
  * repeats a backup. The state is read linearizably after the listing, so it is at least as new as
  * every listed backup. A leader that is deposed during an upload finishes it.
  *
+ * A restore finds only what is listed, so an upload counts as failed until a listing shows it.
+ *
  * A cluster that runs on cloned disks has the same ID and state, so only the place where its nodes
  * run tells it apart. Backups of writers that are not members are never deleted, and never count as
  * this cluster's. If a member's writer is unknown, its files stay until it connects.
@@ -33,6 +35,7 @@ import {
   findFork,
   findOverlapEvidence,
   findOverlapping,
+  findPredecessor,
   findUndone,
   isBehind,
   isForeign,
@@ -91,6 +94,8 @@ const RETRY_MS_MIN = 5_000;
 const RETRY_MS_MAX = 300_000;
 /** Changes are overdue after two intervals without a backup, but not before this. */
 const OVERDUE_MS_MIN = 60_000;
+/** A listing may lag by this many backups before retention stops. */
+const UNLISTED_MAX = 100;
 
 export class BackupScheduler implements Module {
   readonly #options: BackupSchedulerOptions;
@@ -102,6 +107,9 @@ export class BackupScheduler implements Module {
   #failures = 0;
   /** The newest backup that this node knows of. */
   #newest: StoredBackup | null = null;
+  /** This leader's uploads after the last one that a listing has shown, newest first. */
+  #unlisted: readonly StoredBackup[] = [];
+  #uploadedAtMs = 0;
   /** The wall time at which this node last saw that `#newest` had every change. */
   #currentAtMs = 0;
   /** The wall time since which this node leads, or null if it does not. */
@@ -193,6 +201,7 @@ export class BackupScheduler implements Module {
       // Another leader may store backups meanwhile, so list the target as soon as this node leads.
       this.#leadsSinceMs = null;
       this.#failure = null;
+      this.#unlisted = [];
       this.#inherited = null;
       this.#intruding = null;
       this.#undone = null;
@@ -273,11 +282,15 @@ export class BackupScheduler implements Module {
   async #backUpIfDue(run: BackupRun): Promise<number> {
     const { clock, logger, projection, schedule, source, view } = this.#options;
     const prefix = namePrefix(view.clusterId);
-    const { all, hidesOverlap, names } = await this.#list(run);
+    const listing = await this.#list(run);
+    const { all, hidesOverlap, names } = listing;
     this.#detectIntruder(names);
     this.#detectLostWrites(names);
     const newest = findBackups(this.#selectOwn(names))[0] ?? null;
     this.#noteNewest(newest);
+    await this.#confirmUploads(run, listing);
+    // An unlisted upload may only be late, so it is not repeated within the interval.
+    if (clock.nowMs() - this.#uploadedAtMs < schedule.intervalMs) this.#requireListed();
     const backup = await new Promise<Backup | RequestError>((resolve) =>
       source.open(null, READ_TIMEOUT_MS, resolve),
     );
@@ -285,7 +298,7 @@ export class BackupScheduler implements Module {
     if (backup instanceof RequestError) return RETRY_MS_MIN;
     const writer = projection.level >= BACKUP_WRITER_LEVEL ? schedule.writer : null;
     // The name follows those of all writers, because a former member's backups are older.
-    const last = findBackups(names)[0] ?? null;
+    const last = findPredecessor(names);
     const wallMs = timeOfNext(all, shortId(view.clusterId), clock.wallMs());
     const stored = nextBackup(prefix, last, backup, wallMs, writer);
     try {
@@ -297,15 +310,34 @@ export class BackupScheduler implements Module {
     } finally {
       backup.release();
     }
-    this.#noteNewest(stored);
-    const listing = await this.#list(run);
-    const own = this.#selectOwn(listing.names);
-    const expired = findExpired(own, stored, schedule.keep).filter(
-      (name) => !listing.evidence.includes(name),
+    this.#unlisted = [stored, ...this.#unlisted].slice(0, UNLISTED_MAX);
+    this.#uploadedAtMs = clock.nowMs();
+    await this.#confirmUploads(run, await this.#list(run));
+    this.#requireListed();
+    return schedule.intervalMs;
+  }
+
+  /** Applies retention if the listing shows a new backup. */
+  async #confirmUploads(run: BackupRun, { evidence, names }: Listing): Promise<void> {
+    const listed = this.#unlisted.find(({ name }) => names.includes(name));
+    if (listed === undefined) return;
+    this.#unlisted = this.#unlisted.slice(0, this.#unlisted.indexOf(listed));
+    this.#noteNewest(listed);
+    const own = this.#selectOwn(names);
+    const expired = findExpired(own, listed, this.#options.schedule.keep).filter(
+      (name) => !evidence.includes(name),
     );
     for (const name of expired) await run.remove(name);
     this.#detectLostWrites(own.filter((name) => !expired.includes(name)));
-    return schedule.intervalMs;
+  }
+
+  #requireListed(): void {
+    const [backup] = this.#unlisted;
+    if (backup === undefined) return;
+    throw new Error(
+      `${backup.name} was stored but is not listed, so a restore would miss it; if this lasts, ` +
+        "use another --backup-to",
+    );
   }
 
   /** A time in the future would hide overdue changes, so it counts as the time of discovery. */

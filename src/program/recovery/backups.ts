@@ -89,8 +89,8 @@ export async function listBackups(
   const locate = (names: readonly string[], toPath: (name: string) => string) =>
     findAllBackups(names).map((backup) => ({ ...backup, path: toPath(backup.name) }));
   if (typeof location !== "string") {
-    const bucket = new BackupBucket(location, readS3Access(environment));
-    return locate(await bucket.list(NAME_START), (name) => bucket.location + name);
+    const urls = await new BackupBucket(location, readS3Access(environment)).locate(NAME_START);
+    return locate([...urls.keys()], (name) => urls.get(name) ?? name);
   }
   const names = await readdir(location).catch((error: NodeJS.ErrnoException) =>
     error.code === "ENOENT" ? [] : Promise.reject(error),
@@ -101,7 +101,7 @@ export async function listBackups(
 async function listUnscheduled(location: string | S3Location, environment: Environment) {
   if (typeof location === "string") return findUnscheduled(location);
   const bucket = new BackupBucket(location, readS3Access(environment));
-  return findPacked(await bucket.list(NAME_START), bucket.location);
+  return findPacked(await bucket.locate(NAME_START));
 }
 
 interface DownloadOptions {
@@ -197,7 +197,10 @@ async function openBackup(path: string, options: DownloadOptions): Promise<Opene
     if (isMissingObject(error)) return openLatest(error);
     throw unreadable(`${path} cannot be downloaded`, error);
   }
-  return openContents(copy, options);
+  if (copy.size() > 0) return openContents(copy, options);
+  // Some servers return a folder as an empty object.
+  await copy[Symbol.asyncDispose]();
+  return openLatest(new Error("it is an empty file, or a folder without scheduled backups"));
 }
 
 const unreadable = (what: string, error: unknown): StartupError =>

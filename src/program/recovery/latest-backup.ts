@@ -2,6 +2,7 @@
 import { open, readdir } from "node:fs/promises";
 import { join } from "node:path";
 import {
+  findDiverged,
   findFork,
   findOverlapping,
   findUndone,
@@ -83,6 +84,11 @@ export function findConflict(
     const cause = `${behind.path} does not continue ${ahead.path}, so one may be from a clone`;
     return { cause, others: [ahead] };
   }
+  const diverged = findDiverged(newest, own);
+  if (diverged !== null) {
+    const cause = `${diverged.path} may have other writes, as after a clone or a rollback of disks`;
+    return { cause, others: [diverged] };
+  }
   // The cluster reports the same loss while it runs, until the operator accepts it.
   const undone = findUndone(own);
   if (undone === null) return null;
@@ -114,20 +120,17 @@ export function describeEarlierSeries(
   return `${latest.path} is from a later series, so it may lack writes of ${earlier.path}`;
 }
 
-/** Finds compressed and encrypted backups by their names. `folder` ends with a separator. */
-export const findPacked = (
-  names: readonly string[],
-  folder: string,
-): readonly UnscheduledBackup[] =>
-  names
-    .filter((name) => PACKED_BACKUP.test(name) && !name.includes("/"))
-    .map((name) => ({ path: folder + name, revision: parseName(name)?.revision ?? null }));
+/** Finds compressed and encrypted backups by their names, in a map of names to paths. */
+export const findPacked = (paths: ReadonlyMap<string, string>): readonly UnscheduledBackup[] =>
+  [...paths]
+    .filter(([name]) => PACKED_BACKUP.test(name) && !name.includes("/"))
+    .map(([name, path]) => ({ path, revision: parseName(name)?.revision ?? null }));
 
 /** In a directory, the headers of the files also reveal backups with any other name. */
 export async function findUnscheduled(directory: string): Promise<readonly UnscheduledBackup[]> {
   const entries = await readdir(directory, { withFileTypes: true });
   const names = entries.filter((entry) => entry.isFile()).map(({ name }) => name);
-  const found = [...findPacked(names, join(directory, "/"))];
+  const found = [...findPacked(new Map(names.map((name) => [name, join(directory, name)])))];
   for (const name of names) {
     if (parseName(name)?.name === name || name.endsWith(PARTIAL_SUFFIX)) continue;
     const path = join(directory, name);

@@ -142,6 +142,15 @@ test("a stop ends the upload and leaves no timer", async () => {
   expect([state.names, state.openCount, clock.pending]).toEqual([[], 0, 0]);
 });
 
+test("an unlisted backup is not repeated by the retries within its interval", async () => {
+  const { runUntil, scheduler, state } = scheduling(60_000);
+  const hidden = [];
+  state.names.push = (name) => hidden.push(name);
+  await runUntil(60_000);
+  expect([hidden.length, new Set(state.listedAtMs).size]).toEqual([1, 4]);
+  expect(scheduler.problem()).toContain(`${hidden[0]} was stored but is not listed`);
+});
+
 const DRILL = "balsa-drill-01-000001-19700101T000005Z-r90-i90.backup";
 
 test("an idle cluster reveals another one within a minute, with a single backup", async () => {

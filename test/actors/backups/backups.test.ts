@@ -51,6 +51,39 @@ describe("missing backups", () => {
     expect(kit.nodes.map(problemsOf)).toEqual(["", "", ""]);
   });
 
+  test("a backup fails until it is listed, and is not repeated meanwhile", () => {
+    const { change, kit, revisions, store } = scheduled(3);
+    change("a");
+    store.listingLagMs = () => INTERVAL_MS - 1000;
+    kit.set("key", "b").wait();
+    kit.until(() => store.uploads.length === 3, 2 * INTERVAL_MS);
+    kit.run(2500);
+    for (const node of kit.nodes) expect(problemsOf(node)).toMatch(/failing: .* is not listed/);
+    expect(revisions()).toEqual([2, 1, 0]);
+    expect(metric(kit.leader(), "age_seconds")).toBeGreaterThan(0);
+    kit.run(2 * INTERVAL_MS);
+    expect([kit.nodes.map(problemsOf).join(""), store.uploads.length]).toEqual(["", 3]);
+    expect(revisions()).toEqual([2, 1]);
+  });
+
+  test("a backup that is never listed is replaced, even in an idle cluster", () => {
+    const { change, kit, store } = scheduled();
+    store.listingLagMs = () => Number.POSITIVE_INFINITY;
+    change("a");
+    expect(problemsOf(kit.leader())).toContain("is not listed");
+    store.listingLagMs = () => 0;
+    kit.run(2 * INTERVAL_MS);
+    expect([problemsOf(kit.leader()), store.uploads.length]).toEqual(["", 3]);
+  });
+
+  test("retention continues if listings lag by several intervals", () => {
+    const { change, store } = scheduled();
+    store.listingLagMs = () => 2.5 * INTERVAL_MS;
+    for (const text of "abcdefghij") change(text);
+    expect(store.uploads.length).toBeGreaterThan(9);
+    expect(store.backups.length).toBeLessThanOrEqual(5);
+  });
+
   test("every node reports a voter without a schedule", () => {
     const { kit, store } = scheduled(3);
     store.unscheduled.add(2);

@@ -16,12 +16,17 @@ export class BackupStore {
   readonly files = new Map<string, Uint8Array>();
   /** The names of all complete uploads, oldest first. */
   readonly uploads: string[] = [];
+  /** The files that listings leave out. */
+  readonly unlisted = new Set<string>();
+  /** How long new backups stay unlisted. */
+  listingLagMs: () => number = () => 0;
   /** The nodes that start without a schedule. */
   readonly unscheduled = new Set<number>();
   /** Where the nodes run. Nodes that start with another value act like clones of their disks. */
   site = "home";
   fault: (call: TargetCall) => TargetFault = () => null;
   delayMs: () => number = () => 5;
+  readonly #listedAtMs = new Map<string, number>();
 
   constructor(
     private readonly cluster: SimulatedCluster,
@@ -62,7 +67,9 @@ export class BackupStore {
     return {
       location: "simulated",
       list: (prefix) =>
-        call("list", () => [...this.files.keys()].filter((name) => name.startsWith(prefix))),
+        call("list", () =>
+          [...this.files.keys()].filter((name) => name.startsWith(prefix) && this.#isListed(name)),
+        ),
       remove: (name) => call("remove", () => this.#remove(name)),
       upload: async (name, chunks) => {
         const parts: Uint8Array[] = [];
@@ -79,7 +86,15 @@ export class BackupStore {
     };
   }
 
+  #isListed(name: string): boolean {
+    return (
+      !this.unlisted.has(name) && this.cluster.clock.nowMs >= (this.#listedAtMs.get(name) ?? 0)
+    );
+  }
+
   #commit(name: string, bytes: Uint8Array): void {
+    if (!this.files.has(name))
+      this.#listedAtMs.set(name, this.cluster.clock.nowMs + this.listingLagMs());
     this.files.set(name, bytes);
     if (!this.uploads.includes(name)) this.uploads.push(name);
     try {
@@ -94,7 +109,7 @@ export class BackupStore {
     if (!this.files.delete(name) || name.endsWith(PARTIAL_SUFFIX)) return;
     if (!this.uploads.includes(name))
       this.cluster.violate(BACKUPS_RETAINED, `${name} is a foreign file`);
-    const left = this.uploads.filter((one) => this.files.has(one));
+    const left = this.uploads.filter((one) => this.files.has(one) && this.#isListed(one));
     if (left.length < this.settings.keep) {
       this.cluster.violate(BACKUPS_RETAINED, `${left.length} are left after ${name} was deleted`);
     }

@@ -41,6 +41,7 @@ export const backupsUnderFaults: Script = {
     const random = run.cluster.random.fork("backups");
     store.files.set("balsa-another-01-000001-20200101T000000Z-r1-i1.backup", new Uint8Array());
     store.delayMs = () => random.next() ** 4 * 600;
+    store.listingLagMs = () => (random.next() < 0.3 ? random.next() * 2500 : 0);
     store.fault = () => (random.next() < 0.06 ? (random.next() < 0.5 ? "fail" : "lost") : null);
     for (let round = 0; round < 12; round++) {
       const leader = kit.leader();
@@ -58,6 +59,7 @@ export const backupsUnderFaults: Script = {
     }
     store.fault = () => null;
     store.delayMs = () => 5;
+    store.listingLagMs = () => 0;
     kit.run(3000);
     writeAndBackUp(stage, store, "last");
     kit.run(500);
@@ -134,6 +136,73 @@ const listingIgnored: Mutant = {
   },
 };
 
+const unlistedBackupCounted: Mutant = {
+  id: "unlisted-backup-counted",
+  bug: "Retention counts a backup that no listing shows, and deletes one that a restore can find.",
+  source: "ours: SeaweedFS and rclone store a key with // under another name",
+  caughtBy: [BACKUPS_RETAINED],
+  patches: (countCall) => [
+    replace<BackupRun["upload"]>(
+      BackupRun.prototype,
+      "upload",
+      (original) =>
+        function (this: BackupRun, name, backup) {
+          countCall();
+          const list = this.list.bind(this);
+          this.list = async (prefix) => [...new Set([...(await list(prefix)), name])];
+          return original.call(this, name, backup);
+        },
+    ),
+  ],
+  script: {
+    seedsMax: 1,
+    play(stage) {
+      const store = startBackups(stage);
+      for (const text of "ab") writeAndBackUp(stage, store, text);
+      store.listingLagMs = () => 2500;
+      for (const text of "cdef") writeAndBackUp(stage, store, text);
+      stage.demand(BACKUPS_RETAINED, () => store.files.size === SETTINGS.keep, 10_000);
+    },
+  },
+};
+
+const retainedBySequence: Mutant = {
+  id: "backups-retained-by-sequence",
+  bug: "Retention goes by sequence numbers, which start again in another node's directory.",
+  source: "ours: a series is ordered by revision and log index",
+  caughtBy: [BACKUPS_RETAINED],
+  patches: (countCall) => [
+    replace<BackupRun["remove"]>(
+      BackupRun.prototype,
+      "remove",
+      (original) =>
+        async function (this: BackupRun, name) {
+          countCall();
+          const [lowest] = (await this.list("balsa-")).toSorted();
+          return original.call(this, lowest ?? name);
+        },
+    ),
+  ],
+  script: {
+    seedsMax: 1,
+    play(stage) {
+      const store = startBackups(stage);
+      for (const text of "abcd") writeAndBackUp(stage, store, text);
+      stage.kit.run(500);
+      // The next leader has its own directory, into which the earlier backups are then copied.
+      for (const { name } of store.backups) store.unlisted.add(name);
+      stage.kit.kill(stage.kit.leader());
+      writeAndBackUp(stage, store, "in another directory");
+      stage.kit.run(500);
+      store.unlisted.clear();
+      writeAndBackUp(stage, store, "last");
+      const newest = store.uploads.slice(-SETTINGS.keep).toSorted().join();
+      const retained = () => [...store.files.keys()].toSorted().join();
+      stage.demand(BACKUPS_RETAINED, () => retained() === newest, 1000);
+    },
+  },
+};
+
 /** Another cluster stores a backup whose time is `laterMs` after that of this cluster's first. */
 const besideDrill = (laterMs: number): Script => ({
   seedsMax: 1,
@@ -199,6 +268,8 @@ export const backupMutants: readonly Mutant[] = [
   deletedBeforeUpload,
   uploadNeverTimesOut,
   listingIgnored,
+  unlistedBackupCounted,
+  retainedBySequence,
   otherClustersIgnored,
   otherClockIgnored,
 ];

@@ -18,7 +18,7 @@ function folderWith(names: readonly string[]): string {
   return folder;
 }
 
-test("orders clusters by time, and the backups of one cluster by sequence", async () => {
+test("orders clusters by time, and the backups of one cluster by revision", async () => {
   const names = [
     "balsa-bb-01-000001-20260303T000000Z-r90-i99.backup",
     "balsa-aa-01-000008-20260301T000000Z-r8-i9.backup",

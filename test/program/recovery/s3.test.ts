@@ -6,7 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { BackupBucket, PART_BYTES } from "../../../src/platform/backup-bucket";
 import { readS3Access } from "../../../src/program/config/backup-config";
-import { verifyBackup } from "../../../src/program/recovery/backups";
+import { listBackups, verifyBackup } from "../../../src/program/recovery/backups";
 import { projectRoot } from "../../architecture/source";
 import { foldOf, snapshotOf } from "../../store/snapshots/snapshot-rig";
 import { credentialsOf } from "../../support/certificates";
@@ -67,7 +67,7 @@ test.each([
   const sizes: number[] = [];
   const { open } = serve(async (request, { searchParams }) => {
     if (request.method === "HEAD") return new Response(new Uint8Array(bytes));
-    if (searchParams.has("uploads")) return new Response("<InitiateMultipartUploadResult/>");
+    if (searchParams.has("uploads")) return new Response("<InitiateMultipartUpload/>");
     const body = await request.bytes();
     const md5 = createHash("md5").update(body).digest("base64");
     if (request.headers.get("content-md5") !== md5) return failure("InvalidRequest", 400);
@@ -151,6 +151,7 @@ test.each([
   [() => failure("NoSuchBucket", 404), /NoSuchBucket: GET http.*\/b\/: No; create the bucket/],
   [() => failure("NoSuchKey", 404), /leave the bucket out of S3_ENDPOINT/],
   [() => failure("SignatureDoesNotMatch", 403), /check the access key ID and the secret/],
+  [() => new Response("<Error><Code>Odd</Code></Error>", { status: 400 }), /\/b\/: Odd$/],
   [() => new Response("<html>"), /HTTP 200: .* not an S3 document/],
   [() => new Response(null, { status: 403 }), /HTTP 403: .* no body; the account must be allowed/],
   [() => listing(["p/a"], TRUNCATED), /IncompleteListing: s3:\/\/b\/p\/ is listed only in part/],
@@ -222,4 +223,40 @@ test("verifies the latest backup under a prefix, without a temporary folder", as
     if (TMPDIR === undefined) delete process.env.TMPDIR;
     else process.env.TMPDIR = TMPDIR;
   }
+});
+
+const backupAt = (revision: number) =>
+  `balsa-aa-01-000001-20260301T000000Z-r${revision}-i${revision}.backup`;
+
+test("a prefix with repeated slashes also stands for the merged spelling", async () => {
+  const keys = [`p//q/${backupAt(1)}`, `p/q/${backupAt(2)}`];
+  const pathsOf = async (respond: (prefix: string) => Response) => {
+    const { variables } = serve((_, url) => respond(url.searchParams.get("prefix")));
+    const backups = await listBackups({ bucket: "b", path: "p//q" }, variables);
+    return backups.map(({ path }) => path.replace("s3://b/", ""));
+  };
+  const exact = (prefix: string) => listing(keys.filter((key) => key.startsWith(prefix)));
+  expect(await pathsOf(exact)).toEqual(keys.toReversed());
+  expect(await pathsOf(() => listing([keys[1]]))).toEqual([keys[1]]);
+  const mergedFails = (code: string) => (prefix: string) =>
+    prefix.includes("//") ? exact(prefix) : failure(code, 403);
+  expect(await pathsOf(mergedFails("AccessDenied"))).toEqual([keys[0]]);
+  await expect(pathsOf(mergedFails("ExpiredToken"))).rejects.toThrow("ExpiredToken");
+});
+
+test("a key on two pages is listed once", async () => {
+  const responses = [listing(["p/a", "p/b"], MORE), listing(["p/b", "p/c"])];
+  const { open } = serve(() => responses.shift());
+  expect(await open().list("")).toEqual(["a", "b", "c"]);
+});
+
+test("an empty object stands for the folder of that name", async () => {
+  const key = `p/${backupAt(8)}`;
+  const { variables } = serve((_, { pathname, searchParams }) => {
+    if (searchParams.has("list-type")) return listing([key]);
+    return new Response(pathname === `/b/${key}` ? snapshotOf(foldOf(5)).bytes.slice() : "");
+  });
+  const verify = (url: string) => verifyBackup(url, variables, () => {});
+  expect(await verify("s3://b/p")).toMatchObject({ file: `s3://b/${key}` });
+  await expect(verify("s3://b/other")).rejects.toThrow("it is an empty file, or a folder");
 });
