@@ -49,8 +49,9 @@ export interface LockOptions extends CallOptions, EventOptions {
 
 /**
  * The function that runs while the lock is held. `token` is a fencing token, greater than that of
- * every earlier holder. `signal` is aborted when the lock is lost. `key` exists as long as the lock
- * is held and has `token` as its `create_revision`, which a transaction can check.
+ * every earlier holder, unless a restore or a recovery has revived the lock. `signal` is aborted
+ * when the lock is lost. `key` exists as long as the lock is held and has `token` as its
+ * `create_revision`, which a transaction can check.
  * `lease.remainingMs()` is the time left before the lock can pass to another holder.
  *
  * The client always passes one `lease`. It is a rest parameter so that a program may also call its
