@@ -90,7 +90,7 @@ export class S3Client {
     });
   }
 
-  /** Returns the XML of a response, whose element's name must start with `root`. Throws `S3Error`. */
+  /** Returns the XML of a response, whose root's name must start with `root`. Throws `S3Error`. */
   readXml(request: S3Request, root: string): Promise<string> {
     return withRetries(async () => {
       const response = await this.#sendOnce(request);
