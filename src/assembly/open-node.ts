@@ -3,7 +3,7 @@
  * application and the simulator all call `openNode`, and differ only in what they pass to it.
  */
 import { ENROLL_TIMEOUT_MS, type SubmitEnrollment } from "../actors/enrollment/roster";
-import { linkLimitsFor } from "../actors/links/link-environment";
+import { type LinkLimits, linkLimitsFor } from "../actors/links/link-environment";
 import { NodeActor } from "../actors/node.actor";
 import type { NodeHandle } from "../actors/node-handle";
 import { Service, type ServiceOptions } from "../api/service/service";
@@ -131,11 +131,7 @@ function buildNode<Observer extends NodeObserver>(
     ...watching,
     listen,
     seed: `${identity.diskId}/${identity.incarnation}`,
-    limits: {
-      ...linkLimitsFor(timing.electionTimeoutMs),
-      backlogReportMs: timing.heartbeatIntervalMs,
-      ...setup.linkLimits,
-    },
+    limits: linkLimitsOf(setup),
     listedPeers: naming?.peers,
     onInquiry: (inquiry, reply) => node.parts.roster.answer(inquiry, submit, reply),
   });
@@ -177,6 +173,12 @@ function buildNode<Observer extends NodeObserver>(
   });
   return { node, observer };
 }
+
+const linkLimitsOf = ({ linkLimits, timing }: NodeSetup): LinkLimits => ({
+  ...linkLimitsFor(timing.electionTimeoutMs),
+  backlogReportMs: timing.heartbeatIntervalMs,
+  ...linkLimits,
+});
 
 /** A named node may apply again instead of exiting. */
 function removalHandler({ clock, enrollment, onRemoved }: NodeEnvironment<NodeObserver>) {

@@ -232,7 +232,7 @@ export const slowHardwareMutants: readonly Mutant[] = [
   },
   {
     id: "no-backoff",
-    bug: "The election timeout does not grow, so rivals on slow hardware depose each other forever.",
+    bug: "The election timeout does not grow, so rivals on slow hardware keep deposing leaders.",
     source: "ours",
     caughtBy: [PROGRESS],
     actions: { drawElectionTimeout: rule(drawPreVoteTimeout) },

@@ -474,7 +474,7 @@ describe.skipIf(!canRun).each([WITH_FIXED_TIMERS, RELEASES.at(-1)])("from %s", (
   test("a mixed cluster fails over and is upgraded", () =>
     withCluster({ flags, version: released }, async (cluster) => {
       const upgrade = async () => {
-        // Node 3 is old and node 1 is new, so two old, two new and a mixed pair each elect a leader.
+        // Node 3 is old and node 1 is new, so old, new and mixed pairs each elect a leader.
         for (const upgraded of [1, 2]) {
           await restartAs(cluster, upgraded);
           for (const leader of [1, 3]) {

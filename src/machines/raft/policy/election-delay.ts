@@ -51,8 +51,8 @@ export function electionDelay(context: RaftContext, wait: Wait, draw: number): n
 
 /**
  * Counts the terms that have ended without a commit. Each doubles the timeout, until an election on
- * slow hardware fits into it. A leader's first entry does not reset the count, because a voter whose
- * timeout is too short deposes that leader at once. Pre-vote keeps a partition from raising it.
+ * slow hardware fits into it. A leader's first entry does not reset the count, because a voter
+ * with too short a timeout deposes that leader at once. Pre-vote keeps a partition from raising it.
  */
 export function countFailedTerms(context: RaftContext): number {
   const { commitIndex, currentTerm, lastTermAtStart, leaderId, log } = context;
