@@ -8,12 +8,21 @@ import { web } from "./web-globals";
 const START = "-----BEGIN CERTIFICATE-";
 const CERTIFICATES = /-----BEGIN CERTIFICATE-----[^-]*-----END CERTIFICATE-----/g;
 
-/** Reads a PEM file in UTF-8 or, as Windows may save it, UTF-16. Throws if it is unreadable. */
-export function readPem(path: string): string {
-  const bytes = parseOrExplain(
-    () => readFileSync(path),
-    ({ code }) => `${path} ${FAILURES[code ?? ""] ?? `cannot be read (${code})`}`,
+/** Reads a PEM file. Throws if it is unreadable. */
+export const readPem = (path: string): string =>
+  decodePem(
+    parseOrExplain(
+      () => readFileSync(path),
+      ({ code }) => describeUnreadable(path, code),
+    ),
   );
+
+/** `code` is the system's error code, such as `ENOENT`. */
+export const describeUnreadable = (path: string, code: string | undefined): string =>
+  `${path} ${FAILURES[code ?? ""] ?? `cannot be read (${code})`}`;
+
+/** Decodes a PEM file in UTF-8 or, as Windows may save it, UTF-16. */
+export function decodePem(bytes: Uint8Array): string {
   const isUtf16 = bytes[0] === 0xff && bytes[1] === 0xfe;
   return normalizePem(new web.TextDecoder(isUtf16 ? "utf-16le" : "utf-8").decode(bytes));
 }
@@ -21,6 +30,7 @@ export function readPem(path: string): string {
 const FAILURES: Readonly<Record<string, string>> = {
   ENOENT: "does not exist",
   EISDIR: "is a folder, not a file",
+  ESPIPE: "is a pipe, not a file",
   EACCES: "is not readable by this user",
 };
 

@@ -10,6 +10,7 @@ import type { MachineWatch } from "../actors/runtime/machine-watch";
 import type { Diagnostics } from "../actors/status/diagnostics";
 import type { CertificateStatus } from "../base/certificates";
 import { histogram } from "../base/histogram";
+import type { HungDependency } from "../base/hung-dependency";
 import type { Metric } from "../base/metric";
 import { charts } from "../machines/chart/charts";
 import { type ChartDefinition, defineChart } from "../machines/chart/definition";
@@ -55,6 +56,7 @@ export interface NodeMonitorOptions {
   readonly logger: Logger;
   /** The certificates that the node presents, if any. */
   readonly certificates?: readonly CertificateStatus[];
+  readonly hungDependencies?: () => readonly HungDependency[];
   /** Returns the node's diagnostics. It is a callback because the node is created later. */
   diagnostics(): Diagnostics;
 }
@@ -255,6 +257,7 @@ export class NodeMonitor {
     return {
       ...this.#progress(diagnostics),
       certificates: this.certificates,
+      hungDependencies: this.#options.hungDependencies?.() ?? [],
       lastElection: this.#recorder.lastElection,
       quotaRejection: this.#recorder.quotaRejection,
       clockAnomaly: this.#stallDetector.clockAnomaly,

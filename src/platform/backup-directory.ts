@@ -1,35 +1,67 @@
-/** A directory as the target of scheduled backups. All I/O is asynchronous, as it may be remote. */
+/** A directory as the target of scheduled backups. It may be on a mount that hangs. */
 import { randomUUID } from "node:crypto";
-import { mkdir, open, readdir, rename, rm } from "node:fs/promises";
-import { join } from "node:path";
+import { constants } from "node:fs";
+import { join, resolve } from "node:path";
 import { type BackupTarget, PARTIAL_SUFFIX } from "../actors/backups/backup-target";
-import { syncOutput } from "./sync";
+import { Dependency } from "./outside/dependency";
+import { flushOutputCache } from "./sync";
+
+/** A large backup is synced in steps, so that no call to a slow mount looks hung. */
+const SYNC_EVERY_BYTES = 8 * 1024 * 1024;
+
+/** Every call to a location of backups goes through this. */
+export const backupsAt = (path: string): Dependency =>
+  new Dependency(`the backup location ${resolve(path)}`, "it cannot be listed or written");
 
 export class BackupDirectory implements BackupTarget {
-  constructor(readonly location: string) {}
+  readonly #mount: Dependency;
+
+  constructor(readonly location: string) {
+    this.#mount = backupsAt(location);
+  }
 
   async list(prefix: string): Promise<readonly string[]> {
-    await mkdir(this.location, { recursive: true, mode: 0o700 });
-    return (await readdir(this.location)).filter((name) => name.startsWith(prefix));
+    await this.#mount.call("makeDirectory", this.location);
+    const names = await this.#mount.call("list", this.location);
+    return names.filter((name) => name.startsWith(prefix));
   }
 
   /** A backup contains all values and the hashes of tokens, so only its owner may read it. */
   async upload(name: string, chunks: AsyncIterable<Uint8Array>): Promise<void> {
     const partial = join(this.location, `${name}.${randomUUID()}${PARTIAL_SUFFIX}`);
     try {
-      await using file = await open(partial, "wx", 0o600);
-      for await (const chunk of chunks) await file.writeFile(chunk);
-      await syncOutput(file);
-      await rename(partial, join(this.location, name));
+      await this.#writeDurably(partial, "wx", chunks);
+      await this.#mount.call("rename", partial, join(this.location, name));
     } finally {
-      await rm(partial, { force: true });
+      await this.#mount.call("remove", partial);
     }
     // The new name must be durable before an older backup is deleted.
-    await using directory = await open(this.location, "r");
-    await syncOutput(directory);
+    await this.#writeDurably(this.location, constants.O_RDONLY | constants.O_DIRECTORY, []);
   }
 
   remove(name: string): Promise<void> {
-    return rm(join(this.location, name), { force: true });
+    return this.#mount.call("remove", join(this.location, name));
+  }
+
+  async #writeDurably(
+    path: string,
+    flags: string | number,
+    chunks: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,
+  ): Promise<void> {
+    const descriptor = await this.#mount.call("open", path, flags);
+    try {
+      let unsyncedBytes = 0;
+      for await (const chunk of chunks) {
+        await this.#mount.call("write", descriptor, chunk);
+        unsyncedBytes += chunk.length;
+        if (unsyncedBytes < SYNC_EVERY_BYTES) continue;
+        await this.#mount.call("sync", descriptor);
+        unsyncedBytes = 0;
+      }
+      await this.#mount.call("sync", descriptor);
+      await flushOutputCache(descriptor);
+    } finally {
+      await this.#mount.call("close", descriptor);
+    }
   }
 }

@@ -4,6 +4,7 @@
  */
 import { createHash } from "node:crypto";
 import { setTimeout } from "node:timers/promises";
+import { fetchOutside } from "./outside/fetch";
 
 export interface S3Access {
   readonly accessKeyId: string;
@@ -109,7 +110,7 @@ export class S3Client {
     const { signal } = timeout;
     const response = await this.#sign(request, url)
       // A redirect would send the session token and the backup to another host.
-      .then((headers) => fetch(url, { body, headers, method, redirect: "manual", signal }))
+      .then((headers) => fetchOutside(url, { body, headers, method, redirect: "manual", signal }))
       .catch((error: NodeJS.ErrnoException) => {
         if (signal.aborted) throw new S3Error("Timeout", `${url.origin} has not responded`);
         const detail = `the request to ${url.origin} failed: ${error.message}`;

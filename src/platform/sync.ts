@@ -43,8 +43,13 @@ export function syncEntries(descriptor: number): void {
 /** Syncs a file or directory outside the data directory, such as a backup. */
 export async function syncOutput(handle: FileHandle): Promise<void> {
   await handle.sync();
+  await flushOutputCache(handle.fd);
+}
+
+/** Completes the `fsync` of a file or directory outside the data directory. */
+export async function flushOutputCache(descriptor: number): Promise<void> {
   if (outputCache === null) return;
   await new Promise<void>((resolve, reject) =>
-    outputCache.startFlush(handle.fd, (error) => (error ? reject(error) : resolve())),
+    outputCache.startFlush(descriptor, (error) => (error ? reject(error) : resolve())),
   );
 }

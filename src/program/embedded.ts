@@ -7,6 +7,7 @@ import type { Clock } from "../actors/runtime/clock";
 import { formatAddress, isWildcard, parseHostAndPort } from "../base/addresses";
 import { type Client, type ClientOptions, createClient } from "../client/index";
 import { bunClock } from "../platform/clock";
+import { setKeepsProcessAlive } from "../platform/outside/threads";
 import { type Config, readInvocation, withSingleNode } from "./config/config";
 import { badFlag } from "./config/flags";
 import { launchNode, type ObservedNode, type RunningNode, stopNode } from "./node/launch-node";
@@ -134,6 +135,7 @@ class EmbeddedNode {
   }
 
   start(config: Config): Promise<RunningNode> {
+    setKeepsProcessAlive(true);
     this.#running ??= launchNode(config, {
       clock: this.#clock(),
       onOpened: (opened) => {
@@ -187,6 +189,8 @@ class EmbeddedNode {
     this.#isHalted = true;
     for (const timer of this.#timers) bunClock.clearTimeout(timer);
     this.#timers.clear();
+    // A call to a hung mount or name server must not keep the application from exiting.
+    setKeepsProcessAlive(false);
   }
 
   /** Returns false if the line was dropped. A failing logger must not stop the node. */

@@ -1,5 +1,6 @@
 /** Selects the transport for the runtime and the client's options. */
 import { bun } from "../../base/bun";
+import { type Environment, findProxy } from "../../base/proxy";
 import type { ClientOptions } from "../arguments/options";
 import { abortable } from "../http/abortable";
 import { authorizationHeader, withToken } from "../http/authorization";
@@ -8,7 +9,6 @@ import type { DuplexTransport } from "../http/duplex";
 import { hasNodeModules } from "../http/host";
 import { canBypassBunFetch, isFetchCustomized, isIntercepted, isNode } from "../http/interception";
 import { nodeDuplex, nodeTransport } from "../http/node-transport";
-import { type Environment, findProxy } from "../http/proxy";
 import { defaultRuntime } from "../http/runtime";
 import { fetchTransport, type Transport } from "../http/transport";
 

@@ -1,10 +1,10 @@
 /** The client's runtime dependencies: network, time and randomness. Tests can replace them. */
 
 import { bun } from "../../base/bun";
+import { findProxy, isLoopback } from "../../base/proxy";
 import type { DuplexTransport } from "./duplex";
 import { defer, isEdge, pageOrigin } from "./host";
 import { BYPASS_NEXT, isNext } from "./next";
-import { findProxy, isLoopback } from "./proxy";
 import { onAbort } from "./signals";
 
 /** The subset of `fetch` that the client uses. It must not retry requests. */

@@ -2,6 +2,7 @@
 
 import type { Diagnostics } from "../../actors/status/diagnostics";
 import type { CertificateStatus } from "../../base/certificates";
+import type { HungDependency } from "../../base/hung-dependency";
 import type { ShownBudget } from "../../model/usage";
 import type { Election } from "../elections";
 import type { ClockAnomaly, TrackedIndex } from "../stall-detector";
@@ -34,6 +35,8 @@ export interface HealthInputs extends ProgressInputs {
   readonly damage?: readonly HealthCheck[];
   /** Findings about data files that were deleted while this node runs. */
   readonly deletedFiles?: readonly HealthCheck[];
+  /** The files and name lookups outside the data directory that do not respond. */
+  readonly hungDependencies?: readonly HungDependency[];
   /** The holders of the budgets, as far as the caller may see them. */
   readonly shownBudgets?: readonly ShownBudget[];
 }

@@ -68,6 +68,7 @@ export function explain(evidence: HealthInputs): HealthReport {
     explainState(evidence),
     explainDisk(evidence),
     ...explainMemory(evidence),
+    ...explainDependencies(evidence),
     ...network,
     ...followers,
     ...explainPeers(evidence),
@@ -225,6 +226,14 @@ const explainCertificates = ({ certificates, diagnostics }: HealthInputs): reado
       numbers: { expiry_ms: certificate.expiryMs },
     };
   });
+
+const explainDependencies = ({ hungDependencies = [] }: HealthInputs): readonly HealthCheck[] =>
+  explainProblems(
+    "dependencies",
+    hungDependencies.map(
+      ({ effect, forMs, name }) => `${name} has not responded for ${duration(forMs)}, so ${effect}`,
+    ),
+  );
 
 const explainProblems = (about: string, problems: readonly string[]): readonly HealthCheck[] =>
   problems.length === 0 ? [] : [{ about, ok: false, says: problems.join("; "), numbers: {} }];

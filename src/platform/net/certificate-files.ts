@@ -14,6 +14,8 @@ import {
 import {
   authoritiesInUse,
   certificateExpiryMs,
+  decodePem,
+  describeUnreadable,
   isIssuedBy,
   parseCertificates,
   parseFirstCertificate,
@@ -24,6 +26,7 @@ import {
 import { StartupError } from "../../model/errors";
 import type { NodeId } from "../../model/types";
 import { retryWithReservedFiles } from "../open-files";
+import { Dependency } from "../outside/dependency";
 import { parseNodeNames } from "./tls";
 
 export interface CertificateFilesOptions {
@@ -95,13 +98,14 @@ export class CertificateFiles implements CertificateStatus {
   /** The last reload error and the number of consecutive polls that hit it. */
   #reloadError: { readonly reason: string; readonly times: number } | null = null;
   #warnedMs = Number.NEGATIVE_INFINITY;
+  #isReading = false;
   readonly #listeners: (() => void)[] = [];
 
   /** **Errors**: `StartupError` `bad_flag` unless the files hold a certificate and its key. */
   constructor(private readonly options: CertificateFilesOptions) {
     this.use = options.use;
     try {
-      this.#credentials = this.#read();
+      this.#credentials = this.#parse((path) => retryWithReservedFiles(() => readPem(path)));
       this.#expiry = findEarliestExpiry(this.#credentials, options.paths, options.wallMs());
     } catch (error) {
       throw new StartupError(
@@ -138,30 +142,54 @@ export class CertificateFiles implements CertificateStatus {
   watch(): void {
     const { logger, paths, wallMs } = this.options;
     const certError = this.#validate(this.#credentials, wallMs());
-    // `poll` logs a daily warning for an expired certificate.
+    // An expired certificate has a daily warning of its own.
     if (certError !== null && certError !== EXPIRED) {
       const message = `others will not accept the certificate for the ${this.#port}`;
       logger("warn", message, { because: certError, file: paths.cert });
     }
-    this.poll();
-    setInterval(() => this.poll(), POLL_MS).unref();
+    this.#warnOfExpiry();
+    setInterval(() => void this.poll(), POLL_MS).unref();
   }
 
   /** Reloads the files if they changed and are valid, and warns about an upcoming expiry. */
-  poll(): void {
+  async poll(): Promise<void> {
+    if (!this.#isReading) {
+      this.#isReading = true;
+      const error = await this.#readFiles().then((texts) => this.#renew(texts), errorMessage);
+      this.#isReading = false;
+      this.#recordReloadError(error);
+    }
+    this.#warnOfExpiry();
+  }
+
+  /** Returns the text of each file, by path. */
+  async #readFiles(): Promise<ReadonlyMap<string, string>> {
+    const { ca, cert, key } = this.options.paths;
+    const texts = new Map<string, string>();
+    for (const path of new Set([cert, key, ca ?? cert])) {
+      const file = new Dependency(`the TLS file ${path}`, "certificates are not reloaded");
+      const bytes = await file.call("read", path).catch((error: NodeJS.ErrnoException) => {
+        throw error.code === undefined ? error : new Error(describeUnreadable(path, error.code));
+      });
+      texts.set(path, decodePem(bytes));
+    }
+    return texts;
+  }
+
+  #warnOfExpiry(): void {
     const { logger, wallMs } = this.options;
     const nowMs = wallMs();
-    this.#recordReloadError(this.#renew(nowMs));
     if (!isExpiring(this, nowMs) || nowMs - this.#warnedMs < WARN_AGAIN_MS) return;
     this.#warnedMs = nowMs;
     logger("warn", `${describeExpiry(this, nowMs)}: replace its file`, { file: this.#expiry.file });
   }
 
   /** Returns why the files cannot be used, or null if they were loaded or are unchanged. */
-  #renew(nowMs: number): string | null {
+  #renew(texts: ReadonlyMap<string, string>): string | null {
+    const nowMs = this.options.wallMs();
     const old = this.#credentials;
     try {
-      const found = this.#read();
+      const found = this.#parse((path) => texts.get(path) ?? "");
       if (isSame(found, old)) return null;
       const expiry = findEarliestExpiry(found, this.options.paths, nowMs);
       const certError = this.#validate(found, nowMs);
@@ -212,9 +240,8 @@ export class CertificateFiles implements CertificateStatus {
   }
 
   /** Throws a readable error if a file is invalid or the key does not match the certificate. */
-  #read(): Credentials {
+  #parse(text: (path: string) => string): Credentials {
     const { ca, cert, key } = this.options.paths;
-    const text = (path: string) => retryWithReservedFiles(() => readPem(path));
     const own = { cert: text(cert), key: text(key) };
     const chain = putLeafFirst(own.cert, cert, parsePrivateKey(own.key, key));
     return { cert: chain, key: own.key, ...(ca !== null && trustOptions(text(ca))) };

@@ -114,6 +114,11 @@ function serve(options: ListenOptions, credentials?: Credentials): Server {
   return server;
 }
 
+/** Bun's types lack this property. It omits the zone of a link-local address. */
+function boundAddressOf(server: Server & { address?: { address: string } }): string | undefined {
+  return server.hostname?.includes("%") ? undefined : server.address?.address;
+}
+
 function listenDirectly(options: ListenOptions): Listener {
   // With TLS too, the first server binds exclusively, to detect another program on the port.
   let server = serve(options);
@@ -121,13 +126,15 @@ function listenDirectly(options: ListenOptions): Listener {
   const at = { host: options.at.host, port: server.port ?? 0 };
   if (options.tls !== null) {
     const { certificate } = options.tls;
+    // With a host name, each renewal would look it up again, on the main thread.
+    const bound = { ...options, at: { ...at, host: boundAddressOf(server) ?? at.host } };
     void server.stop(true);
-    server = serve({ ...options, at }, certificate.credentials);
+    server = serve(bound, certificate.credentials);
     certificate.onRenewed(() => {
       // The process can outlive this listener, and a new server would share its successor's port.
       if (isStopped) return;
       const old = server;
-      server = serve({ ...options, at }, certificate.credentials);
+      server = serve(bound, certificate.credentials);
       retire(old, options.fetch);
     });
   }

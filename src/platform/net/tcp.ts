@@ -12,7 +12,7 @@ import { formatAddress, parseAddress } from "../../base/addresses";
 import { StartupError } from "../../model/errors";
 import type { Address } from "../../model/types";
 import { withReservedFiles } from "../open-files";
-import { HostResolver } from "./dns";
+import { HostResolver } from "../outside/host-resolver";
 import { describeSocketError, systemErrorCode } from "./socket-errors";
 import { runSocketHandler } from "./sockets";
 import {

@@ -1,11 +1,12 @@
 /** Finds the backups at `--backup-to`, which show that an empty node has lost a cluster. */
-import { open, stat } from "node:fs/promises";
+import { open } from "node:fs/promises";
 import { basename } from "node:path";
 import { findAllBackups, findOverlapping } from "../../actors/backups/backup-names";
 import type { Clock } from "../../actors/runtime/clock";
 import type { Logger } from "../../actors/runtime/logger";
 import type { LatestBackup, Listing } from "../../machines/enrollment/survey";
 import { describeLatest } from "../../machines/enrollment/wait-reasons";
+import { backupsAt } from "../../platform/backup-directory";
 import { backupFile } from "../../platform/files";
 import { RESTORE_STEP } from "../../store/directory/restore";
 import { KvProjection } from "../../store/kv/kv-projection";
@@ -98,8 +99,10 @@ async function findLatest(
 async function namesLocation(path: string | null): Promise<boolean> {
   if (path === null || findAllBackups([basename(path)]).length > 0) return false;
   if (typeof readLocation(path) !== "string") return true;
-  return (await stat(path).catch(() => null))?.isDirectory() ?? false;
+  return isDirectory(path).catch(() => false);
 }
+
+const isDirectory = (path: string): Promise<boolean> => backupsAt(path).call("isDirectory", path);
 
 const identify = ({
   cluster,
@@ -130,7 +133,7 @@ async function findOrigin(path: string, environment: Environment): Promise<Backu
   if (named !== undefined) return named;
   try {
     const location = readLocation(path);
-    if (typeof location !== "string" || (await stat(location)).isDirectory()) {
+    if (typeof location !== "string" || (await isDirectory(location))) {
       return (await listBackups(location, environment))[0] ?? null;
     }
     await using file = await open(location);

@@ -15,6 +15,7 @@ import {
   type NodeId,
   nodeId,
 } from "../../model/types";
+import { fetchOutside } from "../../platform/outside/fetch";
 
 /** The delay between rounds of requests. */
 const RETRY_MS = 1000;
@@ -137,7 +138,7 @@ export async function fetchMembers(
   // One round trip each for TCP, TLS, the request, and the reports that the member gathers.
   const timeoutMs = Math.max(REQUEST_TIMEOUT_MS, 4 * electionTimeoutMs);
   const request = (scheme: string, tls = {}) =>
-    fetch(`${scheme}://${address}/v1/cluster/members`, {
+    fetchOutside(new URL(`${scheme}://${address}/v1/cluster/members`), {
       ...(token && { headers: { authorization: authorizationHeader(token) } }),
       signal: AbortSignal.timeout(timeoutMs),
       // Nodes connect directly, regardless of `http_proxy`.

@@ -16,24 +16,21 @@ import {
   isWildcard,
   parseHostAndPort,
 } from "../../base/addresses";
-import { escapeControls } from "../../base/control-characters";
 import { OPERATOR } from "../../model/access";
 import { type Outcome, RequestError } from "../../model/errors";
 import { STARTUP } from "../../model/shares";
-import type { Address, NodeId } from "../../model/types";
+import type { Address } from "../../model/types";
 import type { NodeMonitor } from "../../observe/node-monitor";
 import { describeExposure, type Reachability } from "../../observe/why/exposure";
-import { bunClock } from "../../platform/clock";
 import { detectMemoryLimit } from "../../platform/memory";
 import type { CertificateFiles } from "../../platform/net/certificate-files";
 import { limitConnections } from "../../platform/net/client-connections";
 import type { Listener } from "../../platform/net/listener";
 import type { Config } from "../config/config";
-import { badFlag } from "../config/flags";
 import { staticFiles } from "../pages/static-files";
 import { describeFatalError } from "../process/exit";
-import { type LogStream, logStreamAt } from "../process/log-stream";
 import { processMetrics } from "../process/process-metrics";
+import { AuditLog } from "./audit-log";
 import { listenApi, listenEtcd } from "./client-ports";
 
 export interface FrontEnds {
@@ -75,7 +72,8 @@ export function serveClients(
 ): FrontEnds {
   const onInternalError = (error: unknown) =>
     logger("error", "a request failed", { error: describeFatalError(error) });
-  const audit = config.auditLog === null ? null : openAuditLog(config.auditLog, config.nodeId);
+  const auditLog = config.auditLog === null ? null : new AuditLog(config.auditLog, config.nodeId);
+  const audit = auditLog?.record ?? null;
   const service = openService({ requests: monitor.requests, audit, onInternalError });
   const memoryLimitBytes = detectMemoryLimit();
   service.addMetrics(() => [...monitor.metrics(), ...processMetrics(memoryLimitBytes)]);
@@ -112,6 +110,7 @@ export function serveClients(
     async stop(graceMs) {
       stopLimiting?.();
       await Promise.all([server.stop(graceMs), etcd?.stop(graceMs)]);
+      await auditLog?.flush();
     },
   };
 }
@@ -148,20 +147,6 @@ export const clientReachability = ({ api, apiCertificate, etcd }: Config): Reach
   isReachable: [api, etcd].some((port) => port !== null && !isLoopback(port.host)),
   hasTls: apiCertificate !== null,
 });
-
-/** Opens an audit log that appends one line per record. Throws a `StartupError` on failure. */
-function openAuditLog(file: string, node: NodeId): Audit {
-  let stream: LogStream;
-  try {
-    stream = logStreamAt(file);
-  } catch (error) {
-    throw badFlag(`--audit-log ${file} cannot be written: ${describeFatalError(error)}`);
-  }
-  return (record) => {
-    const time = new Date(bunClock.wallMs()).toISOString();
-    stream.write(`${escapeControls(JSON.stringify({ time, node, ...record }))}\n`);
-  };
-}
 
 function serveEtcd(
   at: HostAndPort,

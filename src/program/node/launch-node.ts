@@ -20,6 +20,7 @@ import { DataDirectory } from "../../platform/files";
 import { describeAddressSpaceLimit, detectMemoryLimit } from "../../platform/memory";
 import { type NodeCertificates, openCertificates } from "../../platform/net/certificate-files";
 import { tcpNetwork } from "../../platform/net/tcp";
+import { hungDependencies } from "../../platform/outside/dependency";
 import { platformSyncLimits } from "../../platform/sync";
 import { IDENTITY_FILE } from "../../store/directory/identity";
 import type { RestoreSource } from "../../store/directory/restore";
@@ -179,6 +180,7 @@ function createEnvironment(
         program: { version: VERSION, settings: config.settings },
         reach: clientReachability(config),
         certificates: Object.values(certificates).filter((one) => one !== null),
+        hungDependencies,
       }),
     generateDiskId: () => diskId(randomBytes(16).toString("hex")),
     generateStartId: () => startId(randomInt(1, START_ID_LIMIT)),

@@ -26,7 +26,7 @@ export class LogStream {
   /** Returns false if `text` is dropped because of a closed pipe, a full disk or a full buffer. */
   write(text: string): boolean {
     const bytes = Buffer.from(text);
-    // Only a stalled reader loses lines. Otherwise long keys could evade the audit log.
+    // Only a stalled reader loses lines, however long they are.
     const isFull = this.#waitingBytes + bytes.length > WAITING_BYTES_MAX;
     if (isFull && this.#timer !== null) return false;
     this.#waiting.push(bytes);
@@ -89,13 +89,4 @@ function openWithoutBlocking(descriptor: 1 | 2): number {
   } catch {
     return descriptor;
   }
-}
-
-/**
- * Opens a file or pipe for appending. A new file is readable only by its owner. Throws if it cannot
- * be opened, as for a pipe without a reader.
- */
-export function logStreamAt(file: string): LogStream {
-  const { O_APPEND, O_CREAT, O_NONBLOCK, O_WRONLY } = constants;
-  return new LogStream(openSync(file, O_APPEND | O_CREAT | O_NONBLOCK | O_WRONLY, 0o600));
 }

@@ -1,7 +1,6 @@
 /** Opens the places where backups are stored, to write, list, restore or verify one. */
 import { createHash } from "node:crypto";
 import { type Stats, statSync } from "node:fs";
-import { readdir } from "node:fs/promises";
 import { isIP } from "node:net";
 import { hostname, tmpdir } from "node:os";
 import { basename, join, resolve, sep } from "node:path";
@@ -19,7 +18,7 @@ import {
   isMissingObject,
   type S3Location,
 } from "../../platform/backup-bucket";
-import { BackupDirectory } from "../../platform/backup-directory";
+import { BackupDirectory, backupsAt } from "../../platform/backup-directory";
 import { backupFile, type DataDirectory } from "../../platform/files";
 import { unpack } from "../../platform/packing/unpack";
 import { type ScratchFile, writeScratchFile } from "../../platform/scratch-file";
@@ -92,9 +91,11 @@ export async function listBackups(
     const urls = await new BackupBucket(location, readS3Access(environment)).locate(NAME_START);
     return locate([...urls.keys()], (name) => urls.get(name) ?? name);
   }
-  const names = await readdir(location).catch((error: NodeJS.ErrnoException) =>
-    error.code === "ENOENT" ? [] : Promise.reject(error),
-  );
+  const names = await backupsAt(location)
+    .call("list", location)
+    .catch((error: NodeJS.ErrnoException) =>
+      error.code === "ENOENT" ? [] : Promise.reject(error),
+    );
   return locate(names, (name) => join(location, name));
 }
 

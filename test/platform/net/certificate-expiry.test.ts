@@ -16,7 +16,7 @@ function warningsOf(folder: OpensslFolder, laterDays = 0): string[] {
     use: "api",
     logger: (_, message, facts) => log.push(`${message} ${facts?.file}`.replace(folder.path, "")),
     wallMs: () => Date.now() + laterDays * DAY_MS + 1_000,
-  }).poll();
+  }).watch();
   return log;
 }
 

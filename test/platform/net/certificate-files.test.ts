@@ -44,18 +44,18 @@ const loaded = (files: Credentials) => ({ ...files, allowPartialTrustChain: true
 const KEPT = "warn cannot reload the certificate for the peer port; keeping the old one";
 
 describe("certificate files", () => {
-  test("are reloaded once both the certificate and the key are written", () => {
+  test("are reloaded once both the certificate and the key are written", async () => {
     const [old, renewed] = [lasting(30), lasting(60)];
     const { files, log, write } = station(old);
     let renewals = 0;
     files.onRenewed(() => renewals++);
-    files.poll();
+    await files.poll();
     write({ cert: renewed.cert });
-    files.poll();
+    await files.poll();
     expect([files.credentials, renewals, log]).toEqual([loaded(old), 0, []]);
     write({ key: renewed.key });
-    files.poll();
-    files.poll();
+    await files.poll();
+    await files.poll();
     expect([files.credentials, renewals]).toEqual([loaded(renewed), 1]);
     expect(log).toEqual(["info loaded a new certificate for the peer port "]);
   });
@@ -81,22 +81,22 @@ describe("certificate files", () => {
   ];
   test.each(wrong)(
     "with %s are reported once, and the old certificate stays in use",
-    (_, changed, reason) => {
+    async (_, changed, reason) => {
       const { files, log, write } = station(old);
       write(changed);
-      for (let times = 0; times < 4; times++) files.poll();
+      for (let times = 0; times < 4; times++) await files.poll();
       expect(files.credentials).toEqual(loaded(old));
       expect(log).toHaveLength(1);
       expect(log[0]).toStartWith(`${KEPT} ${reason}`);
       // Later, too, as the next start will find the same files.
       expect(log[0]).toEndWith(String(files.certError));
       write(old);
-      files.poll();
+      await files.poll();
       expect(files.certError).toBeNull();
     },
   );
 
-  test("shared by both ports are not reloaded for the API if peers would reject them", () => {
+  test("shared by both ports are not reloaded for the API if peers would reject them", async () => {
     const { files: peerFiles, paths, write } = station(old);
     const common = { use: "api", logger() {}, wallMs: Date.now, paths: { ...paths, ca: null } };
     const [shared, own] = [
@@ -105,7 +105,7 @@ describe("certificate files", () => {
     ];
     const foreign = credentialsOf({ authority: theirs });
     write(foreign);
-    for (const files of [shared, own]) files.poll();
+    for (const files of [shared, own]) await files.poll();
     expect([shared.credentials.cert, own.credentials.cert]).toEqual([old.cert, foreign.cert]);
   });
 
@@ -124,25 +124,25 @@ describe("certificate files", () => {
     expect(log).toEqual([`warn ${what} it belongs to node-2`]);
   });
 
-  test("are not replaced if a renewal listener throws", () => {
+  test("are not replaced if a renewal listener throws", async () => {
     const { files, log, write } = station(old);
     files.onRenewed(() => {
       throw new Error("no");
     });
     write(lasting(60));
-    files.poll();
-    files.poll();
+    await files.poll();
+    await files.poll();
     expect([files.credentials, log]).toEqual([loaded(old), [`${KEPT} no`]]);
   });
 
-  test("that expire soon cause one warning a day", () => {
+  test("that expire soon cause one warning a day", async () => {
     const { clock, files, log } = station(lasting(30));
     clock.nowMs += 15 * DAY_MS;
-    files.poll();
+    await files.poll();
     expect(log).toEqual([]);
     clock.nowMs += 2 * DAY_MS;
     for (let hours = 0; hours < 48; hours++) {
-      files.poll();
+      await files.poll();
       clock.nowMs += DAY_MS / 24;
     }
     const end = "warn the certificate for the peer port expires in";
@@ -165,11 +165,11 @@ describe("certificate files", () => {
     ["indented", ({ cert, key }) => ({ cert: indented(cert), key: indented(key) })],
     ["in one line of a setting", ({ cert }) => ({ cert: cert.replaceAll("\n", "\\n") })],
   ];
-  test.each(forms)("may hold certificates %s", (_, save) => {
+  test.each(forms)("may hold certificates %s", async (_, save) => {
     const own = lasting(60);
     const { files, write } = station(old);
     write({ ...own, ...save(own) });
-    files.poll();
+    await files.poll();
     const { cert, key } = files.credentials;
     const shown = new X509Certificate(cert);
     expect(shown.checkPrivateKey(createPrivateKey(key))).toBe(true);

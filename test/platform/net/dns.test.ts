@@ -1,26 +1,43 @@
 import { expect, test } from "bun:test";
-import { HostResolver } from "../../../src/platform/net/dns";
+import { HostResolver, SLOW_LOOKUP_MS } from "../../../src/platform/outside/host-resolver";
 import { plainTcp } from "../../support/plain-tcp";
 
 test("each dial gets the current address, and concurrent dials share one lookup", async () => {
   let lookups = 0;
-  const resolver = new HostResolver(async () => [{ address: `10.0.0.${++lookups}` }]);
+  const resolver = new HostResolver(async () => [`10.0.0.${++lookups}`]);
   const together = await Promise.all([resolver.resolve("kv"), resolver.resolve("kv")]);
   expect(together).toEqual([["10.0.0.1"], ["10.0.0.1"]]);
   expect(await resolver.resolve("kv")).toEqual(["10.0.0.2"]);
 });
 
 test("successive dials start with different addresses", async () => {
-  const resolver = new HostResolver(async () => [{ address: "::1" }, { address: "127.0.0.1" }]);
+  const resolver = new HostResolver(async () => ["::1", "127.0.0.1"]);
   expect(await resolver.resolve("kv")).toEqual(["::1", "127.0.0.1"]);
   expect(await resolver.resolve("kv")).toEqual(["127.0.0.1", "::1"]);
 });
 
 test("a failed lookup is not remembered", async () => {
-  const results = [Promise.reject(new Error("no such host")), [{ address: "10.0.0.1" }]];
+  const results = [Promise.reject(new Error("no such host")), ["10.0.0.1"]];
   const resolver = new HostResolver(async () => (await results.shift()) ?? []);
   expect(await resolver.resolve("kv")).toEqual([]);
   expect(await resolver.resolve("kv")).toEqual(["10.0.0.1"]);
+});
+
+test("dials use the last known address only while a lookup hangs", async () => {
+  const hung = Promise.withResolvers<string[]>();
+  const results = [["10.0.0.1"], hung.promise, ["10.0.0.2"]];
+  let nowMs = 0;
+  const resolver = new HostResolver(
+    async () => results.shift(),
+    () => nowMs,
+  );
+  await resolver.resolve("kv");
+  const first = resolver.resolve("kv");
+  nowMs += SLOW_LOOKUP_MS;
+  expect(await resolver.resolve("kv")).toEqual(["10.0.0.1"]);
+  hung.resolve([]);
+  expect(await first).toEqual([]);
+  expect(await resolver.resolve("kv")).toEqual(["10.0.0.2"]);
 });
 
 test("a peer is dialled by name without Bun's cache", async () => {

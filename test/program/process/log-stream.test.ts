@@ -75,8 +75,9 @@ test("does not block when the pipe's reader stalls", async () => {
   openPipe("still");
   // Runs in a separate process, which can be killed if it blocks.
   const program =
-    'import { logStreamAt } from "./src/program/process/log-stream";' +
-    'logStreamAt(process.env.PIPE).write("z".repeat(200_000)); console.log("goes on")';
+    'import { AuditLog } from "./src/program/node/audit-log";' +
+    'const log = new AuditLog(process.env.PIPE, 1); log.record({ of: ["z".repeat(200_000)] });' +
+    'await log.flush(); console.log("goes on"); process.exit(0)';
   const child = Bun.spawn([process.execPath, "-e", program], {
     cwd: projectRoot,
     env: { ...process.env, PIPE: join(folder, "still") },

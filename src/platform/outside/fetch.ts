@@ -1,0 +1,65 @@
+/** A `fetch` that resolves names itself, because Bun's lookups share the pool of the log. */
+import { once } from "node:events";
+import { connect, isIP } from "node:net";
+import { findProxy } from "../../base/proxy";
+import { HostResolver } from "./host-resolver";
+
+type Init = BunFetchRequestInit & { readonly signal: AbortSignal };
+
+const resolver = new HostResolver();
+/** For each origin with several addresses, the one that has last accepted a connection. */
+const preferred = new Map<string, string>();
+
+/** Like `fetch`. It uses the proxy of the environment, unless `init.proxy` is false. */
+export async function fetchOutside(url: URL, init: Init): Promise<Response> {
+  const proxy = init.proxy === false ? null : findProxy(process.env, url.href);
+  const next = proxy === null ? url : new URL(proxy.includes("://") ? proxy : `http://${proxy}`);
+  if (isIP(next.hostname) !== 0 || next.hostname.startsWith("[")) return fetch(url, init);
+  try {
+    const resolved = await withAddress(next, init.signal);
+    if (proxy === null) {
+      const headers = new Headers(init.headers);
+      headers.set("host", url.host);
+      // The certificate is verified against `serverName`.
+      const tls = { ...init.tls, serverName: url.hostname };
+      return await fetch(resolved, { ...init, headers, proxy: false, tls });
+    }
+    // Bun verifies a proxy's certificate against its URL, so it repeats the lookup that succeeded.
+    return await fetch(url, next.protocol === "https:" ? init : { ...init, proxy: resolved.href });
+  } catch (error) {
+    preferred.delete(next.origin);
+    throw error;
+  }
+}
+
+/** Replaces the host name of `url` with one of its addresses. */
+async function withAddress(url: URL, signal: AbortSignal): Promise<URL> {
+  signal.throwIfAborted();
+  const aborted = once(signal, "abort").then(() => Promise.reject(signal.reason));
+  const addresses = await Promise.race([resolver.resolve(url.hostname), aborted]);
+  if (addresses.length === 0) {
+    throw Object.assign(new Error(`${url.hostname} was not found`), { code: "ENOTFOUND" });
+  }
+  const address =
+    addresses.find((one) => addresses.length === 1 || one === preferred.get(url.origin)) ??
+    (await Promise.race([findReachable(addresses, url), aborted]));
+  preferred.set(url.origin, address);
+  const resolved = new URL(url);
+  resolved.hostname = isIP(address) === 6 ? `[${address}]` : address;
+  return resolved;
+}
+
+/** Connects to all addresses at once, so that one that drops packets causes no delay. */
+async function findReachable(addresses: readonly string[], url: URL): Promise<string> {
+  const port = Number(url.port || (url.protocol === "https:" ? 443 : 80));
+  const attempts = addresses.map((host) => ({ host, socket: connect({ host, port }) }));
+  try {
+    return await Promise.any(
+      attempts.map(({ host, socket }) => once(socket, "connect").then(() => host)),
+    );
+  } catch (error) {
+    throw error instanceof AggregateError ? error.errors[0] : error;
+  } finally {
+    for (const { socket } of attempts) socket.destroy();
+  }
+}

@@ -1,0 +1,55 @@
+import { afterAll, expect, test } from "bun:test";
+import {
+  closeSync,
+  constants,
+  mkdtempSync,
+  openSync,
+  readFileSync,
+  readSync,
+  rmSync,
+} from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { AuditLog } from "../../../src/program/node/audit-log";
+import { WAITING_BYTES_MAX } from "../../../src/program/process/log-stream";
+import { until } from "../../support/until";
+
+const folder = mkdtempSync(join(tmpdir(), "balsa-audit-"));
+afterAll(() => rmSync(folder, { recursive: true }));
+
+const LONG_KEY = "k".repeat(WAITING_BYTES_MAX / 4);
+const actionsIn = (text: string) => text.match(/(?<="action":")\w+/g) ?? [];
+
+test("keeps every line of a burst that exceeds the buffer", async () => {
+  const path = join(folder, "file");
+  const log = new AuditLog(path, 1);
+  const actions = Array.from({ length: 12 }, (_, at) => `a${at}`);
+  for (const action of actions) log.record({ action, of: [LONG_KEY] });
+  await until(() => readFileSync(path, "utf8").includes("a11"));
+  expect(actionsIn(readFileSync(path, "utf8"))).toEqual(actions);
+});
+
+test("drops the lines that exceed the buffer while a write is stalled, and resumes", async () => {
+  const path = join(folder, "pipe");
+  await Bun.$`mkfifo ${path}`;
+  const reader = openSync(path, constants.O_RDONLY | constants.O_NONBLOCK);
+  const log = new AuditLog(path, 1);
+  log.record({ action: "stalled", of: [LONG_KEY] });
+  await Bun.sleep(1_100);
+  for (let at = 0; at < 8; at++) log.record({ action: `a${at}`, of: [LONG_KEY] });
+  let text = "";
+  const hasRead = (action: string) => {
+    const buffer = Buffer.alloc(WAITING_BYTES_MAX);
+    try {
+      text += buffer.toString("utf8", 0, readSync(reader, buffer));
+    } catch {
+      // The pipe is empty.
+    }
+    return actionsIn(text).includes(action);
+  };
+  await until(() => hasRead("a3"));
+  log.record({ action: "resumed", of: [] });
+  await until(() => hasRead("resumed"));
+  closeSync(reader);
+  expect(actionsIn(text)).toEqual(["stalled", "a0", "a1", "a2", "a3", "resumed"]);
+});
