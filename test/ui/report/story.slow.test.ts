@@ -3,6 +3,7 @@ import { expect, test } from "bun:test";
 import type { LoadAnswer } from "../../../src/client/index";
 import { FLAP_BURST } from "../../../src/observe/flap-damper";
 import { type Story, writeStory } from "../../../src/ui/report/story/story";
+import { setPriority } from "../../checker/mutants/successors";
 import { RecordedCluster } from "./recorded-cluster";
 import { expectOutageInBounds } from "./story-checker";
 
@@ -209,6 +210,27 @@ test("names full disks", () => {
   const story = writeStory(cluster.collect());
   expect(kindsIn(story)).toEqual(["disk_full"]);
   expectOutageInBounds(story, cluster);
+});
+
+test("attributes a transfer to the priority, although the old leader shuts down next", () => {
+  const cluster = new RecordedCluster();
+  const { sim } = cluster;
+  const leader = sim.leader();
+  setPriority({ kit: sim }, sim.others(leader)[0], 80);
+  while (sim.leader() === leader) cluster.write(100);
+  cluster.write(200);
+  cluster.shutDown(leader);
+  cluster.write(2_000);
+  const { incidents } = writeStory(cluster.collect());
+  expect(incidents.find(({ kind }) => kind === "transfer").text).toContain("a higher priority");
+});
+
+test("attributes a transfer to the hung disk of the leader", () => {
+  const cluster = new RecordedCluster();
+  cluster.sim.leader().disk.syncDelayMs = () => null;
+  cluster.write(10_000);
+  const { incidents } = writeStory(cluster.collect());
+  expect(incidents.map(({ text }) => text).join()).toContain("whose disk hung, transferred");
 });
 
 test("names a replaced disk, and calls nodes by their names", () => {

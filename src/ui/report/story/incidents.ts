@@ -103,14 +103,20 @@ function blame(records: Records, interruption: Interruption, faults: readonly Fa
   const latestMs = start.latestMs + records.clockErrorMs;
   const isPlanned = resigned ? isTransfer && resigned.wall_ms <= latestMs : wasChosen;
   if (blocked === null && isPlanned) {
-    const isFull = resignation?.kind === "transferring" && resignation.code === "disk_full";
+    const code = resignation?.kind === "transferring" ? resignation.code : null;
+    const name = records.nodes([leader]);
+    if (code === "priority")
+      return own("transfer", `${name} transferred leadership to a node with a higher priority`);
+    if (code === "disk_hung")
+      return own("transfer", `${name}, whose disk hung, transferred leadership`);
+    const isFull = code === "disk_full";
     const kinds: readonly FaultKind[] = isFull ? ["disk_full"] : ["shutdown", "exited"];
     return (
       nearest(["membership"], STALL_SAMPLE_MS, hitsLeader) ??
       nearest(kinds, HANDOVER_MS_MAX, (each) => hitsLeader(each) && each.toMs > fromMs) ??
       (isFull
-        ? own("disk_full", `the disk of ${records.nodes([leader])} was full`)
-        : own("transfer", `${records.nodes([leader])} transferred leadership`))
+        ? own("disk_full", `the disk of ${name} was full`)
+        : own("transfer", `${name} transferred leadership`))
     );
   }
   const isStall = blocked !== null || resignation !== null;
