@@ -35,6 +35,8 @@ export interface NodeOptions extends AdvertisedInfo {
   readonly timing: RaftTiming;
   /** Defaults to `LEADER_PRIORITY.default`. */
   readonly leaderPriority?: number | undefined;
+  /** The names and IDs that `--leader-priority` lists. */
+  readonly prioritizedNodes?: readonly string[] | undefined;
   /** History retention. Defaults to `defaultHistory`. */
   readonly history?: HistorySettings;
   /** Makes this node store backups while it leads. */

@@ -272,6 +272,7 @@ function clusterParts(options: NodeSettings, host: RaftHost, events: NodeEvents)
   const requests = new PeerRequests(startId, { clock, deadlines, limits, transport });
   const levels = new Levels({ clock, host, identity, limits, logger, projection, startId });
   const view = new ClusterView({
+    leaderPriority: options.leaderPriority,
     apiAddress: options.apiAddress,
     etcdUrl: options.etcdUrl ?? null,
     version: options.version,
@@ -316,6 +317,8 @@ function clusterParts(options: NodeSettings, host: RaftHost, events: NodeEvents)
       clusterToken: options.naming ? (options.clusterToken ?? "") : null,
       host,
       logger,
+      listedNodes: options.naming?.peers.map(({ name }) => name) ?? [`${identity.nodeId}`],
+      prioritizedNodes: options.prioritizedNodes ?? [],
       view,
     }),
   };

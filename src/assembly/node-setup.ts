@@ -31,7 +31,8 @@ type PassedToNode = "apiAddress" | "backups" | "compaction" | "etcdUrl" | "histo
 
 export interface NodeSetup
   extends PeerPortSettings,
-    Pick<NodeOptions, PassedToNode | "leaderPriority" | "machine" | "timing" | "version">,
+    Pick<NodeOptions, PassedToNode | "machine" | "timing" | "version">,
+    Pick<NodeOptions, "leaderPriority" | "prioritizedNodes">,
     Pick<StoreOptions, "makeProjection" | "restoreFrom"> {
   readonly nodeId: NodeId;
   readonly clusterToken: string;

@@ -152,6 +152,7 @@ function buildNode<Observer extends NodeObserver>(
     naming,
     timing,
     leaderPriority: setup.leaderPriority,
+    prioritizedNodes: setup.prioritizedNodes,
     ...watching,
     ...(history && { history }),
     ...(machine && { machine }),

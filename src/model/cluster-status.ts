@@ -19,6 +19,8 @@ export interface NodeStatus {
   readonly installing: SnapshotProgress | null;
   readonly lastContactMs: number | null;
   readonly version: string | null;
+  /** Absent if the node has never connected. */
+  readonly leaderPriority?: number;
 }
 
 /** A peer that serves another history than this node. */

@@ -23,6 +23,8 @@ describe("a leader whose own disk is full", () => {
     const leader = leading([5, 5], {
       fullDisks: new Set(full.map(nodeId)),
       leadership: leadership && { ...leadership, responded: new Set(others) },
+      lastTransfer:
+        state === "leader.transferring" ? { to: 3, cause: "disk_full", checks: 0 } : null,
       peers: new Map(others.map((id) => [id, met])),
     });
     return explain(evidence({ ...leader, disk }, { state }));

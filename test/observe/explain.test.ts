@@ -59,7 +59,7 @@ describe("why: writes", () => {
     ],
     transferring: [
       evidence(leading([5, 5]), { state: "leader.transferring" }),
-      "this node is transferring leadership to node 3, for 3 s: writes wait",
+      "this node is transferring leadership to node 3, for 3 s, on request: writes wait",
     ],
     leaving: [
       evidence(leading([5, 5]), { state: "leader.leaving" }),

@@ -90,6 +90,7 @@ export const healthyDiagnostics = (change: Partial<Diagnostics> = {}): Diagnosti
   recoveryAdvice: null,
   backupProblems: [],
   flagProblems: [],
+  leaderPriorities: new Map(),
   alarms: [],
   comparison: null,
   rivals: [],

@@ -211,7 +211,7 @@ test("why reports that writes wait for a leadership transfer or the leader's dis
   expect(cluster.why(leader).writes).toMatchObject({
     code: "transferring",
     says: expect.stringMatching(
-      /^this node is transferring leadership to node \d, for \d+ ms: writes/,
+      /^this node is transferring leadership to node \d, for \d+ ms, on request: writes/,
     ),
   });
 });

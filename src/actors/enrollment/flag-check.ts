@@ -19,6 +19,10 @@ export interface FlagCheckOptions {
   readonly clusterToken: string | null;
   readonly host: Pick<RaftHost, "configuration">;
   readonly logger: Logger;
+  /** The names in `--peers`, or this node's `--id`. They need not be members yet. */
+  readonly listedNodes: readonly string[];
+  /** The names and IDs in `--leader-priority`. */
+  readonly prioritizedNodes: readonly string[];
   readonly view: Pick<ClusterView, "isHealthy">;
 }
 
@@ -76,7 +80,13 @@ export class FlagCheck implements Module {
   }
 
   #ownProblems(): readonly string[] {
-    return this.#options.backups?.isInDataDirectory ? [BACKUPS_IN_DATA] : [];
+    const { backups, host, listedNodes, prioritizedNodes } = this.#options;
+    const members = membersOf(host.configuration).map(({ id, name }) => name ?? `${id}`);
+    const known = [...new Set([...listedNodes, ...members])];
+    const typos = prioritizedNodes
+      .filter((node) => !known.includes(node))
+      .map((node) => `--leader-priority lists ${node}, which is none of ${known.join(", ")}`);
+    return [...(backups?.isInDataDirectory ? [BACKUPS_IN_DATA] : []), ...typos];
   }
 
   #compareFlags({ nodeId, sharedFlags = [] }: Hello): readonly string[] {

@@ -3,6 +3,7 @@
 import { majority } from "../../machines/raft/context";
 import { currentClusterId } from "../../model/cluster-id";
 import type { ClusterStatus, Members, NodeStatus } from "../../model/cluster-status";
+import { LEADER_PRIORITY } from "../../model/leader-priority";
 import type { Hello, NodeReport, PeerResponse } from "../../model/messages";
 import type { Address, ClusterId, LogIndex, Member, NodeId } from "../../model/types";
 import { logIndex, membersOf } from "../../model/types";
@@ -36,6 +37,7 @@ export interface ClusterViewOptions {
   readonly apiAddress: Address;
   readonly etcdUrl: string | null;
   readonly version?: string | undefined;
+  readonly leaderPriority?: number | undefined;
   readonly electionTimeoutMs: number;
   readonly clock: Clock;
   readonly limits: ClusterViewLimits & Pick<PeerRequestLimits, "peerAnswerTimeoutMs">;
@@ -50,6 +52,8 @@ export class ClusterView implements Module {
   readonly #options: ClusterViewOptions;
   /** Monotonic time of the last message from each peer. */
   readonly lastContactMs = new Map<NodeId, number>();
+  /** The priority of this node, and that in the last handshake of each peer, even if it is down. */
+  readonly leaderPriorities = new Map<NodeId, number>();
   readonly #contacts = new Map<NodeId, Contact>();
   /** When this node started to campaign or lead. Null while it follows a leader. */
   #expectingRepliesSinceMs: number | null = null;
@@ -61,6 +65,10 @@ export class ClusterView implements Module {
   constructor(options: ClusterViewOptions) {
     this.#options = options;
     this.#startedMs = options.clock.nowMs();
+    this.leaderPriorities.set(
+      options.identity.nodeId,
+      options.leaderPriority ?? LEADER_PRIORITY.default,
+    );
   }
 
   get clusterId(): ClusterId {
@@ -94,6 +102,7 @@ export class ClusterView implements Module {
       version: hello.version,
       backupWriter: hello.backupWriter,
     });
+    this.leaderPriorities.set(hello.nodeId, hello.leaderPriority ?? LEADER_PRIORITY.default);
     this.lastContactMs.set(hello.nodeId, this.#options.clock.nowMs());
   }
 
@@ -292,6 +301,7 @@ export class ClusterView implements Module {
     const report = isSelf ? this.ownReport() : (this.#contacts.get(id)?.report ?? null);
     const silenceMs = this.silenceMs(id);
     const healthy = this.isHealthy(id);
+    const leaderPriority = this.leaderPriorities.get(id);
     return {
       id,
       ...(name !== undefined && { name }),
@@ -309,6 +319,7 @@ export class ClusterView implements Module {
       installing: report?.installing ?? null,
       lastContactMs: isSelf ? 0 : silenceMs === null ? null : Math.round(silenceMs),
       version: this.#versionOf(id),
+      ...(leaderPriority !== undefined && { leaderPriority }),
     };
   }
 

@@ -66,6 +66,8 @@ export interface Diagnostics {
   readonly backupProblems: readonly string[];
   /** Flags that are risky, or differ from those of other members. */
   readonly flagProblems: readonly string[];
+  /** Includes this node, and every peer that has connected since it started. */
+  readonly leaderPriorities: ReadonlyMap<NodeId, number>;
 }
 
 /** Status that comes from the node's handle rather than its modules. */
@@ -120,6 +122,7 @@ export function collectDiagnostics(
     needsAccounts: projection.access.isEnabled,
     store: { keys: projection.size, revision: projection.revision },
     backupProblems: parts.backupMonitor.problems(),
+    leaderPriorities: parts.view.leaderPriorities,
     flagProblems: parts.flagCheck.problems(),
   };
 }

@@ -215,6 +215,11 @@ const NodeStatus = named("NodeStatus", "The role, progress and health of a node.
   ),
   last_contact_ms: OrNull(Type.Number({ minimum: 0 })),
   version: Version,
+  leader_priority: Type.Optional(
+    Type.Integer({
+      description: "Its `--leader-priority`, if it has connected to the responding node.",
+    }),
+  ),
 });
 export const StatusAnswer = named(
   "StatusAnswer",

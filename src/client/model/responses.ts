@@ -247,6 +247,8 @@ export interface NodeStatus {
   last_contact_ms: number | null;
   /** The version and commit of its build; null if it has never reported them. */
   version: string | null;
+  /** Its `--leader-priority`, if it has connected to the responding node. */
+  leader_priority?: number;
 }
 export const isNodeStatus: is.Shape<NodeStatus> = is.shape(
   is.object({
@@ -268,6 +270,7 @@ export const isNodeStatus: is.Shape<NodeStatus> = is.shape(
     ),
     last_contact_ms: is.anyOf(is.number, is.equal(null)),
     version: is.optional(is.anyOf(is.string, is.equal(null))),
+    leader_priority: is.optional(is.number),
   }),
 );
 

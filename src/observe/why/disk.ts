@@ -2,6 +2,7 @@
 
 import {
   DISK_FULL,
+  DISK_HUNG,
   DISK_ON_RESERVE,
   duration,
   slowDiskMessage,
@@ -24,10 +25,11 @@ export const diskStallMs = ({ diagnostics, stalledForMs }: ProgressInputs): numb
 
 /** Returns the most severe condition of the disk. */
 export function diagnoseDisk(evidence: ProgressInputs): { state: DiskState; says: string } {
-  const { disk } = evidence.diagnostics;
+  const { context, disk } = evidence.diagnostics;
   const leadershipNote = explainRetainedLeadership(evidence);
   if (disk.isFull) return { state: "full", says: DISK_FULL + leadershipNote };
   if (!disk.hasFreeSpace) return { state: "reserve", says: DISK_ON_RESERVE + leadershipNote };
+  if (context.isDiskHung) return { state: "stalled", says: DISK_HUNG + leadershipNote };
   const stalledMs = diskStallMs(evidence);
   if (stalledMs >= INDEX_STALL_MS_MIN) {
     const says = `the disk of this node has not completed a write for ${duration(stalledMs)}`;
@@ -37,10 +39,11 @@ export function diagnoseDisk(evidence: ProgressInputs): { state: DiskState; says
   return { state: "ok", says: "the disk has free space and is responsive" };
 }
 
-/** Explains why a leader with a full disk has not transferred leadership. */
+/** Explains why a leader with a full or hung disk has not transferred leadership. */
 function explainRetainedLeadership({ diagnostics, state }: ProgressInputs): string {
-  if (state !== "leader.serving" || diagnostics.disk.hasFreeSpace) return "";
-  return findReplacement(diagnostics.context) !== null
-    ? "; it will soon transfer leadership"
+  if (state !== "leader.serving") return "";
+  if (findReplacement(diagnostics.context) !== null) return "; it will soon transfer leadership";
+  return diagnostics.disk.hasFreeSpace
+    ? "; it remains the leader because too few other voters respond and have free space"
     : "; it remains the leader because no voter with free space could replace it";
 }

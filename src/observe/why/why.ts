@@ -27,6 +27,7 @@ import { diagnoseDisk, explainDisk } from "./disk";
 import type { HealthCheck, HealthInputs } from "./evidence";
 import { explainFollowers, type FollowerFact } from "./followers";
 import { explainNetwork } from "./network";
+import { explainPriorities } from "./priority";
 import { explainWrites, type WritesFact } from "./writes";
 
 export interface HealthReport {
@@ -74,6 +75,7 @@ export function explain(evidence: HealthInputs): HealthReport {
     ...explainPeers(evidence),
     ...explainBudgets(evidence),
     ...explainMembership(evidence),
+    ...explainPriorities(evidence),
     ...explainCertificates(evidence),
     ...explainProblems("backups", evidence.diagnostics.backupProblems),
     ...explainProblems("flags", evidence.diagnostics.flagProblems),

@@ -105,14 +105,21 @@ function describeAlarms({ diagnostics: { alarms } }: ProgressInputs): Diagnosis 
   return ["alarm", `an operator has raised the ${effect} until etcdctl alarm disarm clears it`];
 }
 
+const TRANSFER_CAUSES = {
+  requested: "on request",
+  disk_full: "because its disk is full",
+  disk_hung: "because its disk hangs",
+  priority: "because that node has a higher priority",
+} as const;
+
 /** Conditions under which no leader can commit writes. */
 function describeUnavailableLeader({ inStateMs, diagnostics, state }: ProgressInputs): Diagnosis {
-  const { context, disk, id, leaderId, peers, quorum, uptimeMs } = diagnostics;
+  const { context, id, leaderId, peers, quorum, uptimeMs } = diagnostics;
   if (state === "leader.transferring") {
     const to = context.leadership?.transferTo;
     const since = duration(inStateMs);
-    const why = disk.hasFreeSpace ? "" : ", because its disk is full";
-    return ["transferring", `${transferMessage(to)}, for ${since}${why}: writes wait`];
+    const why = TRANSFER_CAUSES[context.lastTransfer?.cause ?? "requested"];
+    return ["transferring", `${transferMessage(to)}, for ${since}, ${why}: writes wait`];
   }
   if (state === "leader.leaving") {
     return [

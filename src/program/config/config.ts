@@ -37,6 +37,7 @@ import {
   readNaming,
   SINGLE_NODE_ADDRESS,
 } from "./naming-config";
+import { PRIORITY_FLAG, type PriorityConfig, readPriority } from "./priority-config";
 import { showSettings } from "./shown-settings";
 import { readTls, TLS_FLAGS, type TlsConfig } from "./tls-config";
 import { readTuning, TUNING_FLAGS, type TuningConfig } from "./tuning-config";
@@ -44,7 +45,7 @@ import { readTuning, TUNING_FLAGS, type TuningConfig } from "./tuning-config";
 export const LOG_LEVELS = ["debug", "info", "warn", "error"] as const;
 export type LogLevel = (typeof LOG_LEVELS)[number];
 
-export interface Config extends TlsConfig, TuningConfig {
+export interface Config extends PriorityConfig, TlsConfig, TuningConfig {
   readonly nodeId: NodeId;
   /** Null without `--name` and `--peers`. */
   readonly naming: Naming | null;
@@ -142,6 +143,7 @@ export const FLAGS: readonly Flag[] = [
     "data directory",
     "Without a flag that identifies the node, `balsa serve` uses `data/single`.",
   ),
+  PRIORITY_FLAG,
   ...TUNING_FLAGS,
   ...BACKUP_FLAGS,
   flag(
@@ -225,7 +227,7 @@ function readConfig(given: FlagValues): Omit<Config, "mustRestore"> {
   return { ...readSettings(given, id), nodeId: id, naming: null, founders };
 }
 
-/** Parses the flags that do not identify the node. `id` names its default data directory. */
+/** Parses the flags that do not identify the node. `id` is its name, or its ID if it has none. */
 function readSettings(
   given: FlagValues,
   id: NodeId | string,
@@ -242,6 +244,7 @@ function readSettings(
     peer: optional(given, "peer", readAddress),
     ...readTls(given),
     dataDirectory: given.get("data") ?? `data/${id}`,
+    ...readPriority(given.get(PRIORITY_FLAG.name), id),
     ...readTuning(given),
     restoreFile: given.get("restore") ?? null,
     backups: readBackups(given),

@@ -20,6 +20,8 @@ function started(changes: Partial<FlagCheckOptions> = {}) {
     clusterToken: "balsa",
     host: { configuration: votersUpTo(3) },
     logger: (_, line) => logged.push(line),
+    listedNodes: ["1"],
+    prioritizedNodes: [],
     view: { isHealthy: () => true },
     ...changes,
   });
@@ -65,6 +67,22 @@ test.each([
   const { check } = started({ apiAddress });
   check.onPeerHello(helloOf(2, { apiAddress, configuredAddress }));
   expect(check.problems()).toHaveLength(count);
+});
+
+test("reports a node in --leader-priority until it is a member", () => {
+  const host = { configuration: votersUpTo(3) };
+  const { check, logged } = started({ host, prioritizedNodes: ["1", "3", "4"] });
+  expect(logged).toEqual(["--leader-priority lists 4, which is none of 1, 2, 3"]);
+  expect(check.problems()).toEqual(logged);
+  host.configuration = votersUpTo(4);
+  expect(check.problems()).toEqual([]);
+});
+
+test("knows a named node by its name in --peers, and not by its ID", () => {
+  const { voters, ...rest } = votersUpTo(1);
+  const host = { configuration: { ...rest, voters: [{ ...voters[0], name: "a" }] } };
+  const { logged } = started({ host, listedNodes: ["a", "b"], prioritizedNodes: ["b", "1"] });
+  expect(logged).toEqual(["--leader-priority lists 1, which is none of a, b"]);
 });
 
 test("reports backups inside the data directory", () => {

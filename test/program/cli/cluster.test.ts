@@ -39,6 +39,13 @@ describe("status", () => {
     expect(out).toBe(table);
   });
 
+  test("shows the priorities only if one is not the default", async () => {
+    expect((await cliWithStatus({ leaderPriority: 50 }).run(["status"])).out).toBe(table);
+    const cli = cliWithStatus({ leaderPriority: 80 });
+    expect((await cli.run(["status"])).out).toMatch(/ROLE +PRIORITY .*\n.*\n +2 +unknown +80 /);
+    expect((await cli.json(["status"])).out.nodes[1].leader_priority).toBe(80);
+  });
+
   test("names the leader", async () => {
     const { out } = await cliWithStatus({ name: "kv-1" }).run(["status"]);
     expect(out).toStartWith("Node kv-1 leads in term 3");
@@ -241,6 +248,20 @@ test("transfer and snapshot print their results", async () => {
   expect((await cli.run(["snapshot"])).out).toMatch(
     /^node 1 has a snapshot of \d+ bytes at entry \d+ of term \d+\n$/,
   );
+});
+
+test("transfer notes that leadership may return to a voter with a higher priority", async () => {
+  const cli = new TestCli({ nodes: 3 });
+  const nodes = [50, 80, 50].map((leaderPriority, at) => ({
+    ...{ id: at + 1, leaderPriority, voter: true, healthy: true, role: null, version: null },
+    ...{ apiAddress: null, peerAddress: `node-${at + 1}:9080`, lastContactMs: 0, term: null },
+    ...{ commitIndex: null, appliedIndex: null, lastLogIndex: null, snapshotIndex: null },
+  }));
+  cli.node.alter("clusterStatus", { nodes });
+  expect((await cli.run(["transfer", "3"])).out).toBe(
+    "node 3 leads\nLeadership may return to node 2, which has a higher priority.\n",
+  );
+  expect((await cli.run(["transfer", "2"])).out).toBe("node 2 leads\n");
 });
 
 test("a nested command has its own help", async () => {

@@ -41,6 +41,8 @@ describe("a command line", () => {
       ],
       clusterToken: "balsa",
       join: null,
+      leaderPriority: 50,
+      prioritizedNodes: [],
       api: { host: "127.0.0.1", port: 8082 },
       advertiseApi: null,
       etcd: null,

@@ -1,26 +1,24 @@
 /** The `transfer`, `snapshot` and `upgrade` commands. */
 import type { CommandUnknownOpts } from "@commander-js/extra-typings";
-import { printResult, type Run } from "../context";
+import { isClientError } from "../../../client/index";
+import { type Context, printResult, type Run } from "../context";
 import { withExamples } from "../examples";
 import { formatSize } from "../format";
-import { findMemberId, readMember } from "../member-names";
+import { findMemberId, nodeLabel, readMember } from "../member-names";
 
 export function addClusterCommands(program: CommandUnknownOpts, run: Run): void {
   const transfer = program
     .command("transfer")
     .description("transfer leadership to another voter")
-    .argument(
-      "[node]",
-      "id or name of the new leader (default: the most up-to-date voter)",
-      readMember,
-    )
+    .argument("[node]", "id or name of the new leader (default: the best voter)", readMember)
     .action((member) =>
       run(async (context) => {
         const node = member === undefined ? null : await findMemberId(context, member);
         const { client, signal } = context;
         const result = await client.transferLeadership(node, { signal });
         const leader = typeof member === "string" ? member : result.leader_id;
-        return printResult(context, result, () => `node ${leader} leads\n`);
+        const note = context.isJson ? "" : await describeReturn(context, result.leader_id);
+        return printResult(context, result, () => `node ${leader} leads\n${note}`);
       }),
     );
   withExamples(transfer, ["balsa transfer", "balsa transfer 3"]);
@@ -44,6 +42,22 @@ export function addClusterCommands(program: CommandUnknownOpts, run: Run): void 
     );
   withExamples(snapshot, ["balsa snapshot", "balsa snapshot --endpoints 127.0.0.1:8082"]);
   addUpgrade(program, run);
+}
+
+/** Returns a note if a voter has a higher priority than the new leader. */
+async function describeReturn({ client, signal }: Context, leaderId: number): Promise<string> {
+  const { nodes } = await client.status({ signal }).catch((error: unknown) => {
+    if (!isClientError(error)) throw error;
+    // The transfer has succeeded, so the command must not fail.
+    return { nodes: [] };
+  });
+  const priority = nodes.find(({ id }) => id === leaderId)?.leader_priority ?? Infinity;
+  const [best] = nodes
+    .filter(({ leader_priority = 0, voter }) => voter && leader_priority > priority)
+    .sort((a, b) => (b.leader_priority ?? 0) - (a.leader_priority ?? 0));
+  if (best === undefined) return "";
+  const node = nodeLabel(nodes, best.id);
+  return `Leadership may return to node ${node}, which has a higher priority.\n`;
 }
 
 function addUpgrade(program: CommandUnknownOpts, run: Run): void {

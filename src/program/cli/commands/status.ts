@@ -2,6 +2,7 @@
 import type { CommandUnknownOpts } from "@commander-js/extra-typings";
 import { escapeControls } from "../../../base/control-characters";
 import { isClientError, type StatusAnswer, type WhyAnswer } from "../../../client/index";
+import { LEADER_PRIORITY } from "../../../model/leader-priority";
 import { readDuration } from "../arguments";
 import { type Context, printResult, type Run } from "../context";
 import { withExamples } from "../examples";
@@ -96,7 +97,7 @@ function renderStatus(status: StatusAnswer, output: Pick<Context, "paint" | "ter
   const voters = `${reachable} of ${all} voters reachable, ${needed} needed`;
   const counted = hasQuorum ? voters : paint("red", voters);
   const head = `${leaderText}; ${counted}; cluster ${cluster_id.slice(0, 8)}\n\n`;
-  const columns = columnsFor(paint, leader?.id ?? null).toSpliced(1, 0, ...nameColumn(nodes));
+  const columns = columnsFor(paint, status).toSpliced(1, 0, ...nameColumn(nodes));
   const table = renderTable(nodes, columns, output);
   return (
     head +
@@ -148,7 +149,10 @@ function describeUpgrade(status: StatusAnswer): string {
   );
 }
 
-function columnsFor(paint: Paint, leaderId: number | null): readonly Column<NodeStatus>[] {
+function columnsFor(paint: Paint, { leader, nodes }: StatusAnswer): readonly Column<NodeStatus>[] {
+  const hasPriorities = nodes.some(
+    ({ leader_priority = LEADER_PRIORITY.default }) => leader_priority !== LEADER_PRIORITY.default,
+  );
   const number = (heading: string, of: (node: NodeStatus) => number | null) => ({
     heading,
     isNumber: true,
@@ -156,11 +160,14 @@ function columnsFor(paint: Paint, leaderId: number | null): readonly Column<Node
   });
   const paintByHealth = (text: string, { healthy, id }: NodeStatus) => {
     if (!healthy) return paint("red", text);
-    return id === leaderId ? paint(["bold", "green"], text) : paint("green", text);
+    return id === leader?.id ? paint(["bold", "green"], text) : paint("green", text);
   };
   return [
     number("NODE", ({ id }) => id),
     { heading: "ROLE", cell: formatRole, paint: paintByHealth },
+    ...(hasPriorities
+      ? [number("PRIORITY", ({ leader_priority }) => leader_priority ?? null)]
+      : []),
     number("TERM", ({ term }) => term),
     number("LAST", ({ last_log_index }) => last_log_index),
     number("COMMIT", ({ commit_index }) => commit_index),

@@ -25,6 +25,7 @@ export function ClusterPanel() {
         `${quorum.reachable} of ${quorum.voters} voters reachable, ${quorum.needed} needed`;
   const node = shownNode.value;
   const rights = cluster.rights.value;
+  const priorities = new Set(cluster.nodes.value.flatMap((each) => each.leaderPriority ?? []));
   return (
     <Panel id="cluster" title="Cluster" note={note}>
       <ClusterFigure
@@ -38,6 +39,7 @@ export function ClusterPanel() {
         <>
           <p class="node-standing">
             <b>Node {nodeName(node.id)}</b> {describeNode(node)}
+            {priorities.size > 1 && ` · priority ${node.leaderPriority ?? "unknown"}`}
           </p>
           {rights === null || mayOperate(rights) ? (
             <NodeActions node={node} />

@@ -26,6 +26,7 @@ export interface NodeView {
   readonly state: string | null;
   readonly term: number | null;
   readonly voter: boolean;
+  readonly leaderPriority?: number | undefined;
   /** Whether the gateway reaches it. */
   readonly isHealthy: boolean;
   /** As last reported. */
@@ -55,6 +56,7 @@ export function nodeView(status: NodeStatus, own: StreamState): NodeView {
     state: usesStream ? live.state : null,
     term: usesStream ? live.term : status.term,
     voter: status.voter,
+    leaderPriority: status.leader_priority,
     isHealthy: status.healthy,
     log: usesStream ? indexesFromFrame(live) : indexesFromStatus(status),
   };

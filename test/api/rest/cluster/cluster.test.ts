@@ -150,6 +150,7 @@ describe("GET /cluster/status", () => {
           last_log_index: node.startIndex,
           snapshot_index: null,
           last_contact_ms: 0,
+          leader_priority: 50,
           version: null,
         },
         {
