@@ -17,6 +17,10 @@ fullnameOverride: ""
 # Three nodes tolerate one failure, and five tolerate two. Change it with `helm upgrade`.
 replicas: 3
 
+# Which pods should lead: 1 to 100 by pod name, such as { balsa-0: 80 }. The others have 50.
+# One number applies to all pods.
+leaderPriority: null
+
 # `cluster_id` from `balsa status --json`. With it, pods with empty volumes never found a new cluster.
 clusterId: ""
 # Founds a cluster although backup.to has backups of the cluster with this ID, which the pods log.

@@ -66,6 +66,18 @@ describe.skipIf(!hasPrograms({ helm: "kubernetes-helm" }, "conda-forge"))("the c
     expect([flags.get("cluster-id"), flags.get("new-cluster-after")]).toEqual(["ab12", "cd34"]);
   });
 
+  test("passes leaderPriority as one number or by pod name, and rejects bad values", () => {
+    const flagOf = (...values: string[]) =>
+      readFlags(render(values).container.args.slice(1), FLAGS).get("leader-priority");
+    expect(flagOf()).toBeUndefined();
+    expect(flagOf("leaderPriority=80")).toBe("80");
+    const pods = ["0=80", "1=null", "2=1"].map((entry) => `leaderPriority.kv-balsa-${entry}`);
+    expect(flagOf(...pods)).toBe("kv-balsa-0=80,kv-balsa-2=1");
+    for (const bad of ["=0", "=high", ".kv-balsa-0=101", ".0=80"]) {
+      expect(() => flagOf(`leaderPriority${bad}`)).toThrow(/leaderPriority|propertyName/);
+    }
+  });
+
   test("puts every object in the namespace that the names of the peers contain", () => {
     const all = "monitoring.enabled=true,serviceAccount.create=true,stopped=true,recover.pod=kv-0";
     const rules = "monitoring.rules=deploy/monitoring/alerts.yaml";

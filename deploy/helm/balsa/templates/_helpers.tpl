@@ -105,6 +105,19 @@ helm.sh/chart: {{ include "balsa.versionLabel" (printf "%s-%s" .Chart.Name .Char
 {{- join "," $peers -}}
 {{- end }}
 
+{{/* The value of --leader-priority, or nothing. A null entry is one that an upgrade has removed. */}}
+{{- define "balsa.leaderPriority" -}}
+{{- if kindIs "map" .Values.leaderPriority -}}
+{{- $entries := list -}}
+{{- range $pod, $priority := .Values.leaderPriority -}}
+{{- if $priority }}{{ $entries = append $entries (printf "%s=%d" $pod (int $priority)) }}{{ end -}}
+{{- end -}}
+{{- join "," $entries -}}
+{{- else if .Values.leaderPriority -}}
+{{- int .Values.leaderPriority -}}
+{{- end -}}
+{{- end }}
+
 {{- define "balsa.scheme" -}}
 {{ ternary "https" "http" .Values.tls.enabled }}
 {{- end }}

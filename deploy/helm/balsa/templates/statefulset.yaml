@@ -81,6 +81,9 @@ spec:
             {{- with .Values.newClusterAfter }}
             - {{ printf "--new-cluster-after=%s" . | quote }}
             {{- end }}
+            {{- with include "balsa.leaderPriority" . }}
+            - {{ printf "--leader-priority=%s" . | quote }}
+            {{- end }}
             {{- range .Values.extraArgs }}
             - {{ quote . }}
             {{- end }}
