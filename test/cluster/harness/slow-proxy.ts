@@ -12,14 +12,26 @@ const PACKET_BYTES = 4096;
 /** The proxy stops reading while it holds this much, like a full TCP window. */
 const WINDOW_BYTES = 2 ** 20;
 
-/** Forwards connections from one port to another at the current `speed`, until it is disposed. */
-export function slowProxy(fromPort: number, toPort: number, speed: () => LinkSpeed): Disposable {
+/**
+ * Forwards connections from one port to another at the current speed, until it is disposed.
+ * `speedOf` receives the first bytes of the connection, which identify the node that dialed.
+ */
+export function slowProxy(
+  fromPort: number,
+  toPort: number,
+  speedOf: (hello: string) => LinkSpeed,
+): Disposable {
   const sockets = new Set<Socket>();
   const server = createServer({ allowHalfOpen: true }, (near) => {
     const far = connect({ host: "127.0.0.1", port: toPort, allowHalfOpen: true });
     for (const socket of [near, far]) {
       sockets.add(socket.setNoDelay(true).on("close", () => sockets.delete(socket)));
     }
+    let hello = "";
+    near.once("data", (data: Buffer) => {
+      hello = data.toString("latin1");
+    });
+    const speed = () => speedOf(hello);
     // TCP's handshake takes one round trip before the first byte leaves.
     forward(near, far, speed, speed().roundTripMs ?? 0);
     forward(far, near, speed, 0);

@@ -1,0 +1,179 @@
+/** `--leader-priority` with default timeouts. Node 1 is in one site, and the others in another. */
+import { expect, test } from "bun:test";
+import { rmSync } from "node:fs";
+import { createClient } from "../../../src/client";
+import { EVENT_MS_MAX } from "../../support/timeouts";
+import { sameContents } from "../harness/bulk";
+import { type Cluster, withCluster } from "../harness/cluster";
+import { balsa } from "../harness/command";
+import { eventually, pause } from "../harness/deadline";
+import { checkOutVersion, hasVersion } from "../harness/earlier-version";
+import { lead } from "../harness/members";
+import type { NodeProcess } from "../harness/node-process";
+import { freePort } from "../harness/ports";
+import { slowProxy } from "../harness/slow-proxy";
+
+const ROUND_TRIP_MS = 80;
+const WRITERS = 8;
+const POLL_MS = 250;
+/** Allows for a wait that has doubled three times. */
+const RETURN_MS_MAX = 120_000;
+const SCENARIO_MS_MAX = 480_000;
+const WITHOUT_PRIORITIES = "1a09a4d3";
+
+async function withTwoSites(priorities: string, scenario: (cluster: Cluster) => Promise<void>) {
+  using proxies = new DisposableStack();
+  let distantAddress = "";
+  const flagsOf = (id: number, peerPort: number) => {
+    const listenPort = freePort();
+    if (id === 1) distantAddress = `127.0.0.1:${peerPort}`;
+    const speedOf = (hello: string) =>
+      id === 1 || hello.includes(distantAddress) ? { roundTripMs: ROUND_TRIP_MS } : {};
+    proxies.use(slowProxy(peerPort, listenPort, speedOf));
+    return ["--peer", `127.0.0.1:${listenPort}`, "--leader-priority", priorities];
+  };
+  await withCluster({ flagsOf }, scenario);
+}
+
+const endpointsOf = (nodes: readonly NodeProcess[]) =>
+  nodes.map(({ apiPort }) => `127.0.0.1:${apiPort}`);
+
+/** Writes through a client with default options, until `step` and all calls have ended. */
+async function underWrites(nodes: readonly NodeProcess[], step: () => Promise<unknown>) {
+  const client = createClient({ endpoints: endpointsOf(nodes) });
+  const failures: string[] = [];
+  const callsMs: number[] = [];
+  let [isOver, lastMs, pauseMs] = [false, performance.now(), 0];
+  const write = async (_, writer: number) => {
+    while (!isOver) {
+      const startMs = performance.now();
+      try {
+        await client.set(`writer/${writer}`, callsMs.length);
+        pauseMs = Math.max(pauseMs, performance.now() - lastMs);
+        lastMs = performance.now();
+        callsMs.push(lastMs - startMs);
+      } catch (error) {
+        failures.push(`${error}`);
+      }
+      await pause(10);
+    }
+  };
+  const writers = Array.from({ length: WRITERS }, write);
+  try {
+    await step();
+    await pause(1_000);
+  } finally {
+    isOver = true;
+    await Promise.all(writers);
+  }
+  const sortedMs = callsMs.map(Math.round).sort((a, b) => a - b);
+  const [fastestMs, slowestMs] = [sortedMs[0], sortedMs.at(-1)];
+  return { failures, writes: callsMs.length, fastestMs, slowestMs, pauseMs: Math.round(pauseMs) };
+}
+
+/** Waits until `observer` knows one of `ids` as the leader. */
+const leaderAmong = (cluster: Cluster, observer: NodeProcess, ids: readonly number[]) =>
+  eventually(`one of nodes ${ids} to lead`, RETURN_MS_MAX, async () => {
+    await pause(POLL_MS);
+    const { leader } = await cluster.status(observer);
+    return leader !== null && ids.includes(leader.id) ? leader.id : null;
+  });
+
+test(
+  "leadership settles in the preferred site, leaves when it fails, and returns",
+  () =>
+    withTwoSites("1=80", async (cluster) => {
+      const [preferred, second, third] = cluster.nodes;
+      const expectReturn = async (name: string) => {
+        // The client starts with a node of the other site, which has just been leading.
+        const nodes = [second, third, preferred];
+        const load = await underWrites(nodes, () => leaderAmong(cluster, second, [1]));
+        console.log(`${name}: ${JSON.stringify(load)}`);
+        expect(load.failures).toEqual([]);
+      };
+      const fail = async (name: string, fault: () => unknown) => {
+        const load = await underWrites([second, third], async () => {
+          await fault();
+          await leaderAmong(cluster, second, [2, 3]);
+        });
+        console.log(`${name}: ${JSON.stringify(load)}`);
+        expect(load.writes).toBeGreaterThan(0);
+      };
+      await lead(cluster, second);
+      await expectReturn("settling");
+
+      const { term } = await cluster.status(preferred);
+      const settled = await underWrites([preferred], () => pause(12_000));
+      expect(settled.fastestMs).toBeGreaterThan(ROUND_TRIP_MS * 0.9);
+      expect(await cluster.status(preferred)).toMatchObject({ term, leader: { id: 1 } });
+
+      await fail("kill", () => preferred.kill());
+      preferred.start();
+      await expectReturn("return after a kill");
+
+      await fail("freeze", () => preferred.signal("SIGSTOP"));
+      preferred.signal("SIGCONT");
+      await expectReturn("return after a freeze");
+      await sameContents(cluster);
+    }),
+  SCENARIO_MS_MAX,
+);
+
+test(
+  "a leader that receives SIGTERM does not choose a distant node with a low priority",
+  () =>
+    withTwoSites("1=1", async (cluster) => {
+      await lead(cluster, cluster.node(2));
+      for (const [id, successor] of [
+        [2, 3],
+        [3, 2],
+      ]) {
+        // Without writes, all logs are equally long, so only the priority decides.
+        await cluster.caughtUp();
+        const { term } = await cluster.status(cluster.node(id));
+        expect(await cluster.node(id).stop()).toBe(0);
+        await leaderAmong(cluster, cluster.node(successor), [1, successor]);
+        const status = await cluster.status(cluster.node(successor));
+        expect(status).toMatchObject({ term: term + 1, leader: { id: successor } });
+        cluster.node(id).start();
+        await cluster.writable([cluster.node(id)]);
+      }
+    }),
+  SCENARIO_MS_MAX,
+);
+
+test.skipIf(!hasVersion(WITHOUT_PRIORITIES))(
+  "a node of 0.5.0 has the default priority, takes over, and never returns the leadership",
+  async () => {
+    const version = checkOutVersion(WITHOUT_PRIORITIES);
+    using cleanup = new DisposableStack();
+    cleanup.defer(() => rmSync(version, { recursive: true, force: true }));
+    await withCluster({ version }, async (cluster) => {
+      for (const node of [cluster.node(1), cluster.node(2)]) {
+        await node.stop();
+        const flags = ["--leader-priority", "1=80,2=10"];
+        await cluster.writable([cluster.restarted(node, { version: undefined, flags })]);
+      }
+      const [preferred, worst, old] = cluster.nodes;
+      await eventually("all priorities", EVENT_MS_MAX, async () => {
+        const { nodes } = await cluster.status(preferred);
+        expect(nodes.map((node) => node.leader_priority)).toEqual([80, 10, 50]);
+      });
+      await lead(cluster, preferred);
+      expect((await balsa([preferred], ["transfer", "2"])).out).toContain(
+        "Leadership may return to node 1",
+      );
+      await leaderAmong(cluster, old, [2]);
+      const load = await underWrites([old], () => leaderAmong(cluster, old, [1]));
+      expect(load.failures).toEqual([]);
+
+      await preferred.stop();
+      expect(await leaderAmong(cluster, worst, [2, 3])).toBe(3);
+      preferred.start();
+      await underWrites([old], () => pause(15_000));
+      expect(await cluster.leader()).toBe(old);
+      await sameContents(cluster);
+    });
+  },
+  SCENARIO_MS_MAX,
+);
