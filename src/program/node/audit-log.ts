@@ -11,8 +11,7 @@ import { WAITING_BYTES_MAX } from "../process/log-stream";
 
 /** Only a write that takes this long loses lines. Otherwise long keys could evade the log. */
 const STALL_MS = 1_000;
-/** How long a stopping node waits for its last lines. */
-const FLUSH_MS = 500;
+const FLUSH_POLL_MS = 10;
 const LINE_END = Buffer.from("\n");
 
 export class AuditLog {
@@ -20,7 +19,7 @@ export class AuditLog {
   readonly #descriptor: number;
   #waiting: Uint8Array[] = [];
   #waitingBytes = 0;
-  #writing: Promise<void> | null = null;
+  #isWriting = false;
   /** Whether the file ends with a partly written line. */
   #isWithinLine = false;
 
@@ -45,15 +44,16 @@ export class AuditLog {
     const line = Buffer.from(`${escapeControls(json)}\n`);
     this.#waiting.push(line);
     this.#waitingBytes += line.length;
-    this.#writing ??= this.#writeAll();
+    if (!this.#isWriting) void this.#writeAll();
   };
 
-  /** Waits until all lines are written, but for at most `FLUSH_MS`. */
+  /** Waits until all lines are written, or until a write stalls. */
   async flush(): Promise<void> {
-    if (this.#writing !== null) await Promise.race([this.#writing, Bun.sleep(FLUSH_MS)]);
+    while (this.#isWriting && this.#file.blockedMs < STALL_MS) await Bun.sleep(FLUSH_POLL_MS);
   }
 
   async #writeAll(): Promise<void> {
+    this.#isWriting = true;
     while (this.#waiting.length > 0) {
       const bytes = Buffer.concat(
         this.#isWithinLine ? [LINE_END, ...this.#waiting] : this.#waiting,
@@ -64,6 +64,6 @@ export class AuditLog {
       const written = await this.#file.call("append", this.#descriptor, bytes).catch(() => 0);
       if (written > 0) this.#isWithinLine = bytes[written - 1] !== LINE_END[0];
     }
-    this.#writing = null;
+    this.#isWriting = false;
   }
 }

@@ -53,3 +53,15 @@ test("drops the lines that exceed the buffer while a write is stalled, and resum
   closeSync(reader);
   expect(actionsIn(text)).toEqual(["stalled", "a0", "a1", "a2", "a3", "resumed"]);
 });
+
+test("a flush waits for a write until it counts as stalled", async () => {
+  const path = join(folder, "unread");
+  await Bun.$`mkfifo ${path}`;
+  const reader = openSync(path, constants.O_RDONLY | constants.O_NONBLOCK);
+  const log = new AuditLog(path, 1);
+  const startedMs = performance.now();
+  log.record({ action: "slow", of: [LONG_KEY] });
+  await log.flush();
+  expect(performance.now() - startedMs).toBeGreaterThanOrEqual(1_000);
+  closeSync(reader);
+});
