@@ -35,8 +35,11 @@ async function fetchOnce(url: URL, init: Init): Promise<Response> {
   const proxy = init.proxy === false ? null : findProxy(process.env, url.href);
   const next = proxy === null ? url : new URL(proxy.includes("://") ? proxy : `http://${proxy}`);
   if (isIP(next.hostname) !== 0 || next.hostname.startsWith("[")) return fetch(url, init);
+  // Bun verifies a proxy's certificate against its URL, so it must look up that name itself. That
+  // happens in the pool, and therefore only after a lookup has just succeeded.
+  const isTlsProxy = proxy !== null && next.protocol === "https:";
   try {
-    const resolved = await withAddress(next, init.signal);
+    const resolved = await withAddress(next, init.signal, isTlsProxy);
     if (proxy === null) {
       const headers = new Headers(init.headers);
       headers.set("host", url.host);
@@ -44,8 +47,7 @@ async function fetchOnce(url: URL, init: Init): Promise<Response> {
       const tls = { ...init.tls, serverName: url.hostname };
       return await fetch(resolved, { ...init, headers, proxy: false, tls });
     }
-    // Bun verifies a proxy's certificate against its URL, so it repeats the lookup that succeeded.
-    return await fetch(url, next.protocol === "https:" ? init : { ...init, proxy: resolved.href });
+    return await fetch(url, isTlsProxy ? init : { ...init, proxy: resolved.href });
   } catch (error) {
     preferred.delete(next.origin);
     throw error;
@@ -53,10 +55,10 @@ async function fetchOnce(url: URL, init: Init): Promise<Response> {
 }
 
 /** Replaces the host name of `url` with one of its addresses. */
-async function withAddress(url: URL, signal: AbortSignal): Promise<URL> {
+async function withAddress(url: URL, signal: AbortSignal, mustBeFresh: boolean): Promise<URL> {
   signal.throwIfAborted();
   const aborted = once(signal, "abort").then(() => Promise.reject(signal.reason));
-  const addresses = await Promise.race([resolver.resolve(url.hostname), aborted]);
+  const addresses = await Promise.race([resolver.resolve(url.hostname, mustBeFresh), aborted]);
   if (addresses.length === 0) {
     throw Object.assign(new Error(`${url.hostname} was not found`), { code: "ENOTFOUND" });
   }

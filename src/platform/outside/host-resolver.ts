@@ -40,21 +40,22 @@ export class HostResolver {
 
   /**
    * Returns the current addresses of `host`, or none if the lookup fails. Each call starts with
-   * the next address, so one that drops packets cannot block every dial.
+   * the next address, so one that drops packets cannot block every dial. Unless `mustBeFresh`
+   * is set, a slow lookup returns the last known addresses.
    */
-  async resolve(host: string): Promise<readonly string[]> {
+  async resolve(host: string, mustBeFresh = false): Promise<readonly string[]> {
     if (isIP(host) !== 0) return [host];
-    const addresses = await this.#findAddresses(host);
+    const addresses = await this.#findAddresses(host, mustBeFresh);
     const dials = this.#dials.get(host) ?? 0;
     this.#dials.set(host, dials + 1);
     const first = dials % Math.max(1, addresses.length);
     return [...addresses.slice(first), ...addresses.slice(0, first)];
   }
 
-  async #findAddresses(host: string): Promise<readonly string[]> {
+  async #findAddresses(host: string, mustBeFresh: boolean): Promise<readonly string[]> {
     const { addresses, startedMs } = this.#pending.get(host) ?? this.#startLookup(host);
     const waitedMs = this.nowMs() - startedMs;
-    const known = this.#known.get(host);
+    const known = mustBeFresh ? undefined : this.#known.get(host);
     // Without a bound, the dials that wait for a hung lookup would accumulate.
     if (known === undefined) return waitedMs < HUNG_MS ? addresses : [];
     if (waitedMs >= SLOW_LOOKUP_MS) return known;

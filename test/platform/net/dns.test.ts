@@ -35,8 +35,9 @@ test("dials use the last known address only while a lookup hangs", async () => {
   const first = resolver.resolve("kv");
   nowMs += SLOW_LOOKUP_MS;
   expect(await resolver.resolve("kv")).toEqual(["10.0.0.1"]);
+  const fresh = resolver.resolve("kv", true);
   hung.resolve([]);
-  expect(await first).toEqual([]);
+  expect(await Promise.all([first, fresh])).toEqual([[], []]);
   expect(await resolver.resolve("kv")).toEqual(["10.0.0.2"]);
 });
 
