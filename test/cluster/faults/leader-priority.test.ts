@@ -114,6 +114,7 @@ test(
       await fail("freeze", () => preferred.signal("SIGSTOP"));
       preferred.signal("SIGCONT");
       await expectReturn("return after a freeze");
+      await cluster.caughtUp();
       await sameContents(cluster);
     }),
   SCENARIO_MS_MAX,
@@ -172,6 +173,7 @@ test.skipIf(!hasVersion(WITHOUT_PRIORITIES))(
       preferred.start();
       await underWrites([old], () => pause(15_000));
       expect(await cluster.leader()).toBe(old);
+      await cluster.caughtUp();
       await sameContents(cluster);
     });
   },
