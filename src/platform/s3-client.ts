@@ -4,6 +4,7 @@
  */
 import { createHash } from "node:crypto";
 import { setTimeout } from "node:timers/promises";
+import { trackRequest } from "./outside/dependency";
 import { fetchOutside } from "./outside/fetch";
 
 export interface S3Access {
@@ -108,7 +109,7 @@ export class S3Client {
     const timeout = new AbortController();
     const timer = globalThis.setTimeout(() => timeout.abort(), RESPONSE_TIMEOUT_MS);
     const { signal } = timeout;
-    const response = await this.#sign(request, url)
+    const sent = this.#sign(request, url)
       // A redirect would send the session token and the backup to another host.
       .then((headers) => fetchOutside(url, { body, headers, method, redirect: "manual", signal }))
       .catch((error: NodeJS.ErrnoException) => {
@@ -117,6 +118,10 @@ export class S3Client {
         throw new S3Error(error.code ?? error.name, detail, true);
       })
       .finally(() => clearTimeout(timer));
+    // An upload can take long on a slow link, so only its timeout shows that the server hangs.
+    const response = await (body === null
+      ? trackRequest(`the S3 server ${url.origin}`, "no backups are stored", sent)
+      : sent);
     if (response.ok) return response;
     throw this.#toError(request, response, await readText(response));
   }

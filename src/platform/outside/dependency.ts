@@ -23,9 +23,19 @@ interface UnfinishedCall {
 /** By the name of the dependency. Like the threads, this is shared by the whole process. */
 const unfinished = new Map<string, UnfinishedCall>();
 
+/** Network requests hold no thread, so a server can have several. Its oldest one is reported. */
+const requests = new Set<readonly [name: string, request: UnfinishedCall]>();
+
+/** Waits for a network request, and reports its server as hung if that takes too long. */
+export function trackRequest<T>(name: string, effect: string, response: Promise<T>): Promise<T> {
+  const request = [name, { effect, startedMs: performance.now(), settled: response }] as const;
+  requests.add(request);
+  return response.finally(() => requests.delete(request));
+}
+
 /** Returns the dependencies that are hung now. */
 export const hungDependencies = (): readonly HungDependency[] =>
-  [...unfinished]
+  [...unfinished, ...new Map([...requests].reverse())]
     .map(([name, { effect, startedMs }]) => ({
       name,
       effect,

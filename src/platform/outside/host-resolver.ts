@@ -13,7 +13,7 @@ async function systemLookup(host: string): Promise<readonly string[]> {
     const found = await Bun.dns.lookup(host, { backend: "system", socketType: "tcp" });
     return found.map(({ address }) => address);
   }
-  const resolver = new Dependency(`the name lookup of ${host}`, "a new address is not noticed");
+  const resolver = new Dependency(`the name lookup of ${host}`, "its current address is unknown");
   const found = await resolver.call("lookup", host, library.name);
   // Not every C library knows that these names are loopback addresses (RFC 6761, section 6.3).
   return found.length === 0 && host.endsWith(".localhost") ? ["127.0.0.1", "::1"] : found;

@@ -65,13 +65,17 @@ function renewCertificate(folder: string): void {
 /** Runs a node that uses every dependency. Its learner and its bucket only count their contacts. */
 async function withNode(usesS3: boolean, scenario: (rig) => Promise<void>): Promise<void> {
   const seen = { dials: 0, requests: 0 };
+  const server = { resumed: Promise.resolve() };
   const open = (socket) => {
     seen.dials++;
     socket.end();
   };
   using learner = Bun.listen({ hostname: "127.0.0.1", port: 0, socket: { open, data() {} } });
-  const refuse = () => new Response(String(++seen.requests), { status: 403 });
-  using bucket = Bun.serve({ hostname: "127.0.0.1", port: 0, fetch: refuse });
+  const refuse = async () => {
+    await server.resumed;
+    return new Response(String(++seen.requests), { status: 403 });
+  };
+  using bucket = Bun.serve({ hostname: "127.0.0.1", port: 0, idleTimeout: 0, fetch: refuse });
   const flags = (folder: string) => {
     renewCertificate(folder);
     const at = (name: string) => join(folder, `outside-${name}`);
@@ -93,7 +97,7 @@ async function withNode(usesS3: boolean, scenario: (rig) => Promise<void>): Prom
       body: JSON.stringify({ id: 2, peer_address: `outside-peer.test:${learner.port}` }),
     });
     expect(added.ok).toBeTrue();
-    await scenario({ cluster, seen });
+    await scenario({ cluster, seen, server });
   });
 }
 
@@ -148,6 +152,18 @@ test.if(canHang).each(ROWS)("a node outlasts %j that hang in %j", (names, calls,
     );
     expect(await cluster.node(1).stop()).toBe(0);
     expect(cluster.node(1).log()).toMatch(/ stopped\n$/);
+  }),
+);
+
+test.if(canHang)("why names an S3 server that accepts requests but does not respond", () =>
+  withNode(true, async ({ cluster, server }) => {
+    const { promise, resolve } = Promise.withResolvers<void>();
+    server.resumed = promise;
+    const isNamed = async () =>
+      /the S3 server http:\/\/outside-s3\.test/.test(await findingOf(cluster, "dependencies"));
+    await whileWriting(cluster, "why to name the server", isNamed);
+    resolve();
+    await whileWriting(cluster, "the finding to clear", async () => !(await isNamed()));
   }),
 );
 
