@@ -10,7 +10,7 @@ import type {
   Member,
   NodeId,
 } from "../../model/types";
-import { logIndex, membersOf } from "../../model/types";
+import { logIndex, membersOf, term } from "../../model/types";
 import { seedRandom } from "../random";
 import type { RaftContext, RaftEffect, RaftEvent, RaftInput, RaftUpdate } from "./types";
 
@@ -32,6 +32,7 @@ export function initialContext({ input }: { input: RaftInput }): RaftContext {
     electionDelayMs: input.timing.electionTimeoutMs,
     timeoutDivisor: 1,
     electionPenaltyMs: 0,
+    slowVoteTerm: term(0),
     lastTermAtStart: input.log.lastTerm,
     currentTerm: input.hardState.term,
     votedFor: input.hardState.votedFor,

@@ -17,6 +17,8 @@ describe("the election delay, with a timeout of 1 s and a draw of one half", () 
     ["does not grow in the first term without a commit", "election", { currentTerm: 4 }, 1500],
     ["doubles with each further term", "election", { currentTerm: 6 }, 6000],
     ["grows to 8 times its length at most", "election", { currentTerm: 60 }, 12_000],
+    ["grows to 64 times after a slow vote", "election", { currentTerm: 60, slowVoteTerm: 4 }, 96e3],
+    ["ignores a slow vote before a commit", "election", { currentTerm: 60, slowVoteTerm: 3 }, 12e3],
     ["does not grow for a pre-vote", "preVote", { currentTerm: 60 }, 1500],
     ["is short in the rounds of a failover", "preVote", { timeoutDivisor: 16 }, 94],
     ["gives the lowest id the first turn in a failover", "failover", { leaderId: 2 }, 8],
@@ -36,6 +38,15 @@ test("a candidate whose own vote never syncs extends its campaign by 24 timeouts
   node.persisted(4, 1);
   expect(node.elapse(23_000).state).toBe("candidate");
   expect(node.elapse(5000).state).toBe("preCandidate");
+});
+
+test("a vote counts as slow once an election no longer fits into 8 timeouts", () => {
+  const node = start();
+  campaign(node);
+  node.elapse(2000);
+  expect(node.context.slowVoteTerm).toBe(0);
+  node.elapse(3000);
+  expect(node.context.slowVoteTerm).toBe(4);
 });
 
 /** Node 1 leads with the default priority. By default, its peers have kept up for 100 rounds. */

@@ -25,6 +25,8 @@ const FIRST_TURN_STEPS = 0.125;
 const STALLED_PENALTY_TIMEOUTS = 4;
 /** The back-off outlasts the fault that caused it, so it grows to at most 8 times the timeout. */
 export const BACKOFF_DOUBLINGS_MAX = 3;
+/** With syncs of 5 s, an election takes up to 20 s. Rivals need a longer timeout to take turns. */
+const SLOW_DISK_DOUBLINGS_MAX = 6;
 
 /** Computes the election timer. `draw` is a random number in [0, 1). */
 export function electionDelay(context: RaftContext, wait: Wait, draw: number): number {
@@ -46,7 +48,10 @@ export function electionDelay(context: RaftContext, wait: Wait, draw: number): n
   const delayMs = randomizedMs + fullDiskTimeouts * timeoutMs + electionPenaltyMs;
   // A pre-vote needs no sync, so its timeout does not grow.
   if (wait === "preVote") return delayMs;
-  return delayMs * 2 ** Math.min(countFailedTerms(context), BACKOFF_DOUBLINGS_MAX);
+  const failedTerms = countFailedTerms(context);
+  const isDiskSlow = context.slowVoteTerm >= context.currentTerm - failedTerms;
+  const doublingsMax = isDiskSlow ? SLOW_DISK_DOUBLINGS_MAX : BACKOFF_DOUBLINGS_MAX;
+  return delayMs * 2 ** Math.min(failedTerms, doublingsMax);
 }
 
 /**

@@ -2,6 +2,7 @@
 import { NO_UPDATE } from "../context";
 import { isQuorum, recordVote } from "../election";
 import type { On, RaftContext, RaftUpdate } from "../types";
+import { BACKOFF_DOUBLINGS_MAX } from "./election-delay";
 
 /** A voter syncs the new term and then its vote. The third sync is a margin. */
 const VOTER_SYNCS = 3;
@@ -17,12 +18,15 @@ export const awaitsSlowSyncs = ({ election, id }: RaftContext): boolean =>
   election !== null && (!election.granted.has(id) || (election.extensionMs ?? 0) > 0);
 
 /** The extension grows with each timeout until the node's own vote is durable, then runs out. */
-export function extendCampaign({ election, electionDelayMs, id, timing }: RaftContext): RaftUpdate {
+export function extendCampaign(context: RaftContext): RaftUpdate {
+  const { currentTerm, election, electionDelayMs, id, timing } = context;
   if (election === null) return NO_UPDATE;
   const changeMs = election.granted.has(id) ? -electionDelayMs : VOTER_SYNCS * electionDelayMs;
   const extensionMsMax = EXTENSION_TIMEOUTS_MAX * timing.electionTimeoutMs;
   const extensionMs = Math.min((election.extensionMs ?? 0) + changeMs, extensionMsMax);
-  return { context: { election: { ...election, extensionMs } } };
+  const fitsBackoff = extensionMs <= 2 ** BACKOFF_DOUBLINGS_MAX * timing.electionTimeoutMs;
+  const slowVoteTerm = fitsBackoff ? context.slowVoteTerm : currentTerm;
+  return { context: { election: { ...election, extensionMs }, slowVoteTerm } };
 }
 
 /**
