@@ -264,6 +264,17 @@ test("transfer notes that leadership may return to a voter with a higher priorit
   expect((await cli.run(["transfer", "2"])).out).toBe("node 2 leads\n");
 });
 
+test("transfer prints the name of a leader that was given by ID", async () => {
+  const cli = new TestCli({ nodes: 3 });
+  const nodes = ["a", "b", "c"].map((name, at) => ({
+    ...{ id: at + 1, name, voter: true, healthy: true, role: null, version: null },
+    ...{ apiAddress: null, peerAddress: `node-${at + 1}:9080`, lastContactMs: 0, term: null },
+    ...{ commitIndex: null, appliedIndex: null, lastLogIndex: null, snapshotIndex: null },
+  }));
+  cli.node.alter("clusterStatus", { nodes });
+  expect((await cli.run(["transfer", "3"])).out).toBe("node c leads\n");
+});
+
 test("a nested command has its own help", async () => {
   const { out } = await new TestCli().run(["help", "members", "add"]);
   expect(out).toStartWith("Usage: balsa members add");

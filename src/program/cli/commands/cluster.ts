@@ -16,9 +16,8 @@ export function addClusterCommands(program: CommandUnknownOpts, run: Run): void 
         const node = member === undefined ? null : await findMemberId(context, member);
         const { client, signal } = context;
         const result = await client.transferLeadership(node, { signal });
-        const leader = typeof member === "string" ? member : result.leader_id;
-        const note = context.isJson ? "" : await describeReturn(context, result.leader_id);
-        return printResult(context, result, () => `node ${leader} leads\n${note}`);
+        const text = context.isJson ? "" : await describeLeader(context, result.leader_id);
+        return printResult(context, result, () => text);
       }),
     );
   withExamples(transfer, ["balsa transfer", "balsa transfer 3"]);
@@ -44,8 +43,8 @@ export function addClusterCommands(program: CommandUnknownOpts, run: Run): void 
   addUpgrade(program, run);
 }
 
-/** Returns a note if a voter has a higher priority than the new leader. */
-async function describeReturn({ client, signal }: Context, leaderId: number): Promise<string> {
+/** Names the new leader, and adds a note if a voter has a higher priority. */
+async function describeLeader({ client, signal }: Context, leaderId: number): Promise<string> {
   const { nodes } = await client.status({ signal }).catch((error: unknown) => {
     if (!isClientError(error)) throw error;
     // The transfer has succeeded, so the command must not fail.
@@ -55,9 +54,10 @@ async function describeReturn({ client, signal }: Context, leaderId: number): Pr
   const [best] = nodes
     .filter(({ leader_priority = 0, voter }) => voter && leader_priority > priority)
     .sort((a, b) => (b.leader_priority ?? 0) - (a.leader_priority ?? 0));
-  if (best === undefined) return "";
+  const leads = `node ${nodeLabel(nodes, leaderId)} leads\n`;
+  if (best === undefined) return leads;
   const node = nodeLabel(nodes, best.id);
-  return `Leadership may return to node ${node}, which has a higher priority.\n`;
+  return `${leads}Leadership may return to node ${node}, which has a higher priority.\n`;
 }
 
 function addUpgrade(program: CommandUnknownOpts, run: Run): void {
