@@ -53,3 +53,9 @@ test("explains a hung disk, and why its leader stays", () => {
     `${DISK_HUNG}; it remains the leader because too few other voters respond and have free space`,
   );
 });
+
+test("the summary names a hung disk once", () => {
+  const hung = leading([5, 5], { isDiskHung: true });
+  const found = evidence({ ...hung, notReadyReason: DISK_HUNG }, { state: "leader.serving" });
+  expect(explain(found).summary).toBe(`not ready: ${DISK_HUNG}`);
+});

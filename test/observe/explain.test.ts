@@ -170,6 +170,13 @@ describe("why: followers", () => {
       "behind";
     expect(codeOf(found)).toEqual(["probing", says]);
   });
+  test("names the likely causes if a probe makes no progress", () => {
+    const probing = knowing(leading([0, 5]), "probe.waiting", 3);
+    const says =
+      "node 2 responds, but has acknowledged no entry for 20 s: its disk or its link may be slow; " +
+      "up to 5 entries behind";
+    expect(codeOf(evidence(probing, standstill({ "match/2": 20_000 })))).toEqual(["probing", says]);
+  });
   test("reports that a follower which lost acknowledged entries is not counted", () => {
     const found = evidence(
       knowing(leading([0, 5]), "replicate", 4),

@@ -92,6 +92,8 @@ function describeReplication(evidence: HealthInputs, id: NodeId, lag: string): D
     return ["snapshot", `node ${id} has received ${share}${problem}${lag}`];
   }
   if (state.startsWith("probe")) {
+    const stalledMs = evidence.stalledForMs(`match/${id}`);
+    if (stalledMs >= INDEX_STALL_MS_MIN) return ["probing", describeStall(id, stalledMs) + lag];
     const at = nextIndex - 1;
     return [
       "probing",
@@ -133,9 +135,10 @@ function describeProgress(
   }
   const bandwidth = describeBandwidth(peer, "to") ?? describeBandwidth(peer, "from");
   if (bandwidth !== null) return ["slow_link", `${bandwidth}; ${lag} behind`];
-  return [
-    "slow_disk",
-    `node ${id} responds, but its disk has not completed a write for ${duration(stalledMs)}; ` +
-      `${lag} behind`,
-  ];
+  return ["slow_disk", `${describeStall(id, stalledMs)}; ${lag} behind`];
 }
+
+/** The leader sees only missing acknowledgements, and cannot tell which part delays them. */
+const describeStall = (id: NodeId, stalledMs: number): string =>
+  `node ${id} responds, but has acknowledged no entry for ${duration(stalledMs)}: ` +
+  "its disk or its link may be slow";

@@ -10,6 +10,7 @@ import {
   unreachableMessage,
 } from "../../actors/members/peer-reachability";
 import {
+  DISK_HUNG,
   duration,
   formatNodes,
   leaderMessage,
@@ -111,7 +112,9 @@ function withSlowParts(
 ): HealthCheck {
   if (!SYMPTOMS.includes(problem.about)) return problem;
   const disk = diagnoseDisk(evidence);
-  const namesDisk = problem.about === "writes" && explainWrites(evidence).code === "not_durable";
+  const namesDisk =
+    problem.says.includes(DISK_HUNG) ||
+    (problem.about === "writes" && explainWrites(evidence).code === "not_durable");
   const addsDisk = !namesDisk && (disk.state === "slow" || disk.state === "stalled");
   const parts = [problem, ...(addsDisk ? [disk] : []), ...network];
   return { ...problem, says: parts.map(({ says }) => says).join("; ") };
