@@ -108,6 +108,8 @@ export class BatchStream implements DuplexListener {
     }
     const { bytes: bytesBefore, positions: start } = this;
     const sent = { batch, bytesBefore, listener, release: listener.track(), sentAtMs, start };
+    // The timers of the calls do not suffice, because a test may have mocked them.
+    if (oldest === undefined) this.duplex.keepProcessAlive?.(true);
     this.sent.push(sent);
     this.positions = end;
     this.bytes = bytes;
@@ -196,6 +198,7 @@ export class BatchStream implements DuplexListener {
 
   private remove(sent: SentBatch): void {
     this.sent.splice(this.sent.indexOf(sent), 1);
+    if (this.sent.length === 0) this.duplex.keepProcessAlive?.(false);
     sent.batch.stopWatching();
     sent.release();
   }

@@ -11,12 +11,13 @@ export interface DuplexListener {
   onClosed(cause: unknown): void;
 }
 
-/** Neither it nor its idle timer keeps the process alive. */
 export interface Duplex {
   write(text: string): void;
   /** Ends the request. The response continues. */
   end(): void;
   destroy(): void;
+  /** Sets whether the connection keeps the process alive. At first it does not. */
+  keepProcessAlive?(isNeeded: boolean): void;
 }
 
 export interface DuplexTransport {

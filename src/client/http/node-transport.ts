@@ -22,6 +22,7 @@ interface HttpModule {
   request(options: object): OutgoingMessage;
 }
 interface OutgoingMessage {
+  readonly socket: Socket | null;
   on(event: "error", listener: (error: unknown) => void): void;
   on(event: "close", listener: () => void): void;
   on(event: "socket", listener: (socket: Socket) => void): void;
@@ -33,6 +34,8 @@ interface OutgoingMessage {
 }
 interface Socket {
   on(event: "timeout", listener: () => void): void;
+  setNoDelay(noDelay: boolean): void;
+  ref(): void;
   unref(): void;
 }
 interface IncomingMessage extends Readable {
@@ -105,6 +108,8 @@ export function nodeDuplex(agentOptions: object): DuplexTransport["open"] {
     });
     outgoing.on("socket", (socket) => {
       socket.unref();
+      // Node 20 and 22 ignore an agent's `noDelay` with TLS, so a line would wait for an ACK.
+      socket.setNoDelay(true);
       // The request would report only the first timeout.
       socket.on("timeout", () => listener.onIdle());
     });
@@ -117,7 +122,13 @@ export function nodeDuplex(agentOptions: object): DuplexTransport["open"] {
       listener.onResponse(message.statusCode, message.headers["content-type"] ?? null);
     });
     outgoing.flushHeaders();
-    return outgoing;
+    return {
+      write: (text) => outgoing.write(text),
+      end: () => outgoing.end(),
+      destroy: () => outgoing.destroy(),
+      keepProcessAlive: (isNeeded) =>
+        isNeeded ? outgoing.socket?.ref() : outgoing.socket?.unref(),
+    };
   };
 }
 
