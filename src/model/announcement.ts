@@ -6,12 +6,14 @@ export interface Announcement extends RequestLimits {
   readonly level: number;
   /** Whether the node serves `POST /v1/batch?stream=true`. */
   readonly hasBatchStream: boolean;
+  /** Whether a batch takes `max_get_bytes`. */
+  readonly declinesLargeGets: boolean;
 }
 
 /** Returns the value of the header. The limits have the names of their flags. */
 export const formatAnnouncement = (level: number, limits: RequestLimits): string =>
   `level=${level}, max-txn-ops=${limits.txnOperationsMax}, ` +
-  `max-request-bytes=${limits.requestBytesMax}, batch-stream=1`;
+  `max-request-bytes=${limits.requestBytesMax}, batch-stream=1, batch-decline=1`;
 
 /** Returns null for a malformed header. Ignores the members that later releases add. */
 export function parseAnnouncement(header: string): Announcement | null {
@@ -21,5 +23,7 @@ export function parseAnnouncement(header: string): Announcement | null {
   const requestBytesMax = read("max-request-bytes");
   const isValid = level >= 0 && txnOperationsMax > 0 && requestBytesMax > 0;
   const hasBatchStream = read("batch-stream") === 1;
-  return isValid ? { hasBatchStream, level, requestBytesMax, txnOperationsMax } : null;
+  const declinesLargeGets = read("batch-decline") === 1;
+  if (!isValid) return null;
+  return { declinesLargeGets, hasBatchStream, level, requestBytesMax, txnOperationsMax };
 }

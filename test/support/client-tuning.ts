@@ -19,6 +19,13 @@ export function streamEarly(client: Client): Client {
   return client;
 }
 
+/** Makes the node decline the client's streamed gets of values above `bytes`. */
+export function declineGetsAbove(client: Client, bytes: number): Client {
+  const { streams } = Reflect.get(sharedOf(client).calls, "senders").batches.current;
+  if (streams) streams.getBytesMax = bytes;
+  return client;
+}
+
 export const isStreaming = (client: Client): boolean =>
   sharedOf(client).calls.supportOf().batchStream.state === "works";
 

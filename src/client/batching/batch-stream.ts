@@ -4,6 +4,10 @@
  * A proxy may buffer or delay either direction, or stop forwarding the request once the response
  * has begun. So the stream takes no call until the node has promptly echoed a blank line that was
  * sent after that. It is never repaired: after any trouble it retires, and another one replaces it.
+ *
+ * A large result would delay those after it, so the node declines such a `get`, and the attempt is
+ * repeated in a request of its own. Its call stays pending and so keeps its turn: later writes of
+ * the key still wait for it. A read between two writes is a transaction, which is never declined.
  */
 
 import { utf8Length } from "../../base/bytes";
@@ -32,8 +36,8 @@ import {
 export interface StreamedBatchListener {
   /** Counts the batch as in flight. Returns a function to call when no attempt waits for it. */
   track(): () => void;
-  /** Called for each attempt that the node has confirmed not to run. */
-  sendAgain(attempt: BatchedAttempt): void;
+  /** Called for each attempt that the node has declined, or has confirmed not to run. */
+  sendAgain(attempt: BatchedAttempt, mayShare: boolean): void;
 }
 
 interface SentBatch {
@@ -77,13 +81,15 @@ export class BatchStream implements DuplexListener {
     private readonly endpoint: string,
     readonly clusterId: string,
     private readonly timeout: string,
+    getBytesMax: number | null,
   ) {
     this.openedAtMs = attempts.runtime.nowMs();
     this.support = attempts.supportOf(endpoint).batchStream;
     // Until the echo arrives, so that a stream that never opens is not tried again at once.
     this.support.record("refused");
     const headers = { "content-type": JSON_LINES, "x-balsa-cluster": clusterId };
-    const url = `${endpoint}/v1/batch?stream=true&timeout=${timeout}`;
+    const limit = getBytesMax === null ? "" : `&max_get_bytes=${getBytesMax}`;
+    const url = `${endpoint}/v1/batch?stream=true&timeout=${timeout}${limit}`;
     this.duplex = transport.open(url, headers, this);
   }
 
@@ -180,7 +186,7 @@ export class BatchStream implements DuplexListener {
 
   private onEnd(problem: unknown): void {
     if (problem !== null) this.support.record("refused");
-    this.close((attempt, listener) => listener.sendAgain(attempt));
+    this.close((attempt, listener) => listener.sendAgain(attempt, true));
   }
 
   private onOutcome(facts: unknown): void {
@@ -192,8 +198,14 @@ export class BatchStream implements DuplexListener {
     if (this.head !== null && !batch.hasOutcome) {
       batch.otherCluster = this.attempts.cluster.checkResponse(this.head, this.endpoint);
     }
-    batch.receive(outcome.position - start, outcome);
+    if (outcome.facts.declined === true) this.onDeclined(sent, outcome.position - start);
+    else batch.receive(outcome.position - start, outcome);
     if (batch.isSettled) this.remove(sent);
+  }
+
+  private onDeclined({ batch, listener }: SentBatch, position: number): void {
+    const attempt = batch.take(position);
+    if (attempt !== null) listener.sendAgain(attempt, false);
   }
 
   private remove(sent: SentBatch): void {

@@ -2,6 +2,7 @@
 
 import { type Attempts, serverTimeout } from "../http/attempts";
 import { DUPLEX_IDLE_MS, type DuplexTransport } from "../http/duplex";
+import { STREAMED_GET_BYTES_MAX } from "../model/limits";
 import { BatchStream } from "./batch-stream";
 
 interface Activity {
@@ -14,6 +15,7 @@ interface Activity {
 export class BatchStreams {
   /** A client that makes no more requests, such as one that serves a single page, opens none. */
   readonly requestsBeforeOpening: number = 16;
+  readonly getBytesMax: number = STREAMED_GET_BYTES_MAX;
   private readonly activities = new Map<string, Activity>();
 
   constructor(
@@ -41,7 +43,7 @@ export class BatchStreams {
       if (isWanted && stream.clusterId === id) return stream.state === "open" ? stream : null;
       stream.retire();
     }
-    const { batches, batchStream } = attempts.supportOf(endpoint);
+    const { announcement, batches, batchStream } = attempts.supportOf(endpoint);
     const isSupported = batchStream.isAnnounced && !batchStream.isMissing && !batches.isMissing;
     activity.stream = null;
     if (!isWanted || !isSupported || id === null) return null;
@@ -52,6 +54,7 @@ export class BatchStreams {
         endpoint,
         id,
         serverTimeout(attemptMs),
+        announcement?.declinesLargeGets ? this.getBytesMax : null,
       );
     } catch {
       // It counts as refused, like any other stream that does not open.

@@ -73,7 +73,7 @@ export class Batches {
       const isBatched =
         first !== undefined || stream !== null || this.startsBatch(lane, queued, tried.endpoint);
       if (isBatched && first === undefined) {
-        takesMore = !this.attempts.supportOf(tried.endpoint).batches.isMissing;
+        takesMore = queued.mayShare && !this.attempts.supportOf(tried.endpoint).batches.isMissing;
       }
       const fields = isBatched ? (call.batched?.encode() ?? null) : null;
       if (fields === null) {
@@ -122,8 +122,8 @@ export class Batches {
   private sendOnStream(stream: BatchStream, lane: Lane, entries: BatchEntries): boolean {
     if (entries.some(({ fields }) => fields.length > BATCHED_LENGTH_MAX)) return false;
     const track = () => this.queue.track(lane, entries.length);
-    const sendAgain = ({ queued }: BatchedAttempt) =>
-      this.queue.add({ ...queued.attempt, isRetry: true }, true, queued.settle);
+    const sendAgain = ({ queued }: BatchedAttempt, mayShare: boolean) =>
+      this.queue.add({ ...queued.attempt, isRetry: true }, mayShare, queued.settle);
     return stream.send(entries, { track, sendAgain });
   }
 

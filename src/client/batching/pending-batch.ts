@@ -119,7 +119,8 @@ export class PendingBatch {
     return attempts;
   }
 
-  private take(position: number): BatchedAttempt | null {
+  /** Returns null if the attempt has its result already. Otherwise it is like `takePending`. */
+  take(position: number): BatchedAttempt | null {
     const attempt = this.pending[position] ?? null;
     if (attempt === null) return null;
     this.pending[position] = null;

@@ -56,6 +56,8 @@ export const URL_KEY_LENGTH_MAX = 2_048;
 export const BATCH_RECHECK_MS = 30_000;
 /** A batch stream is replaced before it has sent this much. nginx limits a body to 1 MiB. */
 export const BATCH_STREAM_BYTES_MAX = 1_000_000;
+/** The node declines a streamed `get` of a larger value, which then gets a request of its own. */
+export const STREAMED_GET_BYTES_MAX = 64 * 1024;
 /** How long watches and lock waits go alone to an endpoint that did not accept a shared stream. */
 export const STREAMS_RECHECK_MS = 5_000;
 

@@ -1,4 +1,5 @@
 /** Bugs in the order of one client's calls. */
+import { BatchStream } from "../../../src/client/batching/batch-stream";
 import type { Call } from "../../../src/client/http/call";
 import { KeyCalls } from "../../../src/client/keys/key-calls";
 import { Order, type Turn } from "../../../src/client/order/order";
@@ -66,6 +67,16 @@ const losingReads: Script = {
   },
 };
 
+/** Some of these programs have a stream, on which the node declines their later gets. */
+const declining: Script = {
+  seedsMax: 8,
+  play({ kit, run }) {
+    const { leader } = leaderAtHighestLevel(kit);
+    for (let count = 0; count < 24; count++) run.orderedCallers.start(leader, 200, 3000);
+    run.cluster.run(4000);
+  },
+};
+
 export const callOrderMutants: readonly Mutant[] = [
   {
     id: "writes-rely-on-batch-order",
@@ -123,5 +134,41 @@ export const callOrderMutants: readonly Mutant[] = [
       ),
     ],
     script: losingReads,
+  },
+  {
+    id: "declined-get-loses-turn",
+    bug: "A get that the stream declines gives up its turn, so its repeat sees a later write.",
+    source: "ours",
+    caughtBy: [CALL_ORDER],
+    patches: (countCall) => {
+      const reads: Turn[] = [];
+      return [
+        replace<Order["enter"]>(
+          Order.prototype,
+          "enter",
+          (enter) =>
+            function (this: Order, accesses, options) {
+              const turn = enter.call(this, accesses, options);
+              if (!turn.isWrite) reads.push(turn);
+              return turn;
+            },
+        ),
+        replace<BatchStream["onDeclined"]>(
+          BatchStream.prototype,
+          "onDeclined",
+          (onDeclined) =>
+            function (this: BatchStream, sent, position) {
+              countCall();
+              const { runtime } = Reflect.get(this, "attempts");
+              for (const turn of reads.filter(({ order }) => order.calls.runtime === runtime)) {
+                turn.blocks = () => false;
+                turn.order.wake(turn);
+              }
+              onDeclined.call(this, sent, position);
+            },
+        ),
+      ];
+    },
+    script: declining,
   },
 ];

@@ -2,6 +2,7 @@
 import { type Client, isClientError, JsonText } from "../../../src/client";
 import type { ClientHost } from "../../../src/simulation/clients/client-network";
 import type { SimulatedNode } from "../../../src/simulation/node/node";
+import { declineGetsAbove } from "../../support/client-tuning";
 import { CALL_ORDER } from "../check-names";
 import type { Run } from "../run";
 
@@ -31,6 +32,8 @@ export class OrderedCallers {
       const client = random.chance(0.5)
         ? sessionWriters.client(host, first, 8)
         : programs.client(host, first);
+      // On a stream, the values from 10 on count as large.
+      declineGetsAbove(client, 1);
       const calls: Call[] = [];
       for (let round = 0; round < 4; round++) {
         for (let count = 0; count < 6; count++) {

@@ -15,8 +15,10 @@ class ScriptedStream {
   readonly lines: string[] = [];
   state = "open";
   isSilent = false;
+  keepsProcessAlive = false;
 
   constructor(
+    readonly url: string,
     readonly headers: Readonly<Record<string, string>>,
     readonly listener: DuplexListener,
   ) {}
@@ -33,6 +35,12 @@ class ScriptedStream {
     const line = position === null ? "" : JSON.stringify({ position, status: 200, body });
     this.listener.onText(`${line}\n`);
   }
+  decline(position: number) {
+    this.listener.onText(`${JSON.stringify({ position, status: 413, declined: true })}\n`);
+  }
+  keepProcessAlive(isNeeded: boolean) {
+    this.keepsProcessAlive = isNeeded;
+  }
   end() {
     this.state = "ended";
   }
@@ -47,8 +55,8 @@ function start(options = {}) {
   const duplex = {
     isReaching: true,
     reaches: () => duplex.isReaching,
-    open(_url, headers, listener) {
-      streams.push(new ScriptedStream(headers, listener));
+    open(url, headers, listener) {
+      streams.push(new ScriptedStream(url, headers, listener));
       return streams.at(-1);
     },
   };
@@ -188,6 +196,54 @@ test.each([
   await Promise.all(earlier);
   stream.isSilent = false;
   expect(await set()).toBe("streamed");
+});
+
+test("a stream keeps the process alive only while a call waits for it", async () => {
+  const { client, network, open } = start();
+  const stream = await open();
+  expect(stream.keepsProcessAlive).toBe(false);
+  stream.isSilent = true;
+  const calls = [];
+  for (const key of ["a", "b"]) {
+    calls.push(client.set(key, 1));
+    await network.settle(network.passes(1));
+  }
+  for (const position of [1, 0]) {
+    expect(stream.keepsProcessAlive).toBe(true);
+    stream.respond(position);
+  }
+  expect(stream.keepsProcessAlive).toBe(false);
+  await Promise.all(calls);
+});
+
+test.each(["large", "unsafe//in/../a URL"])(
+  "a declined get of %s is repeated alone, before a later write",
+  async (key) => {
+    const { client, network, open } = start();
+    await network.settle(client.set(key, "old"));
+    const stream = await open();
+    expect(stream.url).toEndWith("&max_get_bytes=65536");
+    stream.isSilent = true;
+    const [read, written] = [client.get(key), client.set(key, "new")];
+    await network.settle(network.passes(1));
+    stream.isSilent = false;
+    stream.decline(0);
+    expect(stream.lines).toHaveLength(1);
+    expect((await network.settle(read)).value).toBe("old");
+    await network.settle(written);
+    expect(stream.lines.map((line) => Object.keys(JSON.parse(line))[0])).toEqual(["get", "set"]);
+  },
+);
+
+test("a node that does not announce it is not asked to decline gets", async () => {
+  const { network, open } = start();
+  network.script("http://a:1", async (request) => {
+    const response = await network.backend.api.handle(request);
+    const supports = response.headers.get("x-balsa-supports");
+    response.headers.set("x-balsa-supports", supports.replace(", batch-decline=1", ""));
+    return response;
+  });
+  expect((await open()).url).not.toContain("max_get_bytes");
 });
 
 test("calls continue if opening a stream throws", async () => {

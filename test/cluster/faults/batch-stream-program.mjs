@@ -7,6 +7,11 @@ const surroundings = { nowMs: () => performance.now() / 50 };
 const client = createClient({ endpoints: endpoints.split(","), surroundings });
 const key = `counter-${process.pid}`;
 let total = 0;
+// As under a test's fake timers, only connections keep the program alive. A failover needs timers.
+if (!endpoints.includes(",")) {
+  const { setTimeout } = globalThis;
+  globalThis.setTimeout = (...args) => setTimeout(...args).unref();
+}
 for (let left = Number(count); left > 0; left--) {
   await client.set(`${key}/padding`, "x".repeat(10_000)).catch(({ code }) => failures.push(code));
   total = await client.increment(key).catch(({ code }) => failures.push(code));

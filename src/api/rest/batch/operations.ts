@@ -7,13 +7,14 @@
 
 import type { Static } from "@sinclair/typebox";
 import { TypeCompiler } from "@sinclair/typebox/compiler";
-import { invalidRequest, type RequestError } from "../../../model/errors";
+import { invalidRequest, type RequestError, refused } from "../../../model/errors";
 import type { TxnRequest } from "../../../model/request";
 import type { Release } from "../../../model/shares";
 import { ALWAYS, deleteTxn, IF_ABSENT, ifRevision, setTxn } from "../../../model/single-key";
 import { fieldSource, parseStrictJson, type StrictJson } from "../../../model/strict-json";
 import type { Txn } from "../../../model/txn";
-import { revision } from "../../../model/types";
+import { valueBytes } from "../../../model/txn-summary";
+import { revision, type Value } from "../../../model/types";
 import type { CallOptions, Credentials, Service } from "../../service/service";
 import { keyFromText } from "../../service/validation";
 import { decodeBase64Value, valueField } from "../http/bodies";
@@ -43,6 +44,8 @@ export interface Batch {
   readonly service: Service;
   readonly credentials: Credentials;
   readonly options: CallOptions;
+  /** A `get` of a larger value is declined. Null unless the client has set a limit. */
+  readonly getBytesMax: number | null;
   /** Returns the error for the client, and reports it to the node's log. */
   readonly refuse: (error: unknown) => RequestError;
 }
@@ -67,6 +70,10 @@ const RUNNERS: { readonly [Name in Kind]: Runner<Name> } = {
     const fields = `"revision":${found.revision},${staleness}`;
     const item = found.items.at(0);
     if (item === undefined) return { ...failure(keyNotFound(body.get), "GET"), fields };
+    if (batch.getBytesMax !== null && exceeds(item.value, batch.getBytesMax)) {
+      found.release?.();
+      return declined(batch.getBytesMax);
+    }
     return { status: 200, fields, body: () => keyValueJson(item), release: found.release };
   },
 
@@ -135,6 +142,18 @@ function failure(error: RequestError, method: "GET" | "POST"): Outcome {
   const { retryAfterSeconds: seconds } = error.facts;
   const fields = seconds === undefined ? "" : `"retry_after_ms":${1_000 * seconds},`;
   return { status, fields, body: () => body };
+}
+
+/** A UTF-16 code unit takes at most three bytes, so a short text need not be measured. */
+function exceeds(value: Value, bytesMax: number): boolean {
+  if (value.kind === "bytes") return value.bytes.length > bytesMax;
+  const { length } = value.kind === "text" ? value.text : value.json;
+  return 3 * length > bytesMax && valueBytes(value) > bytesMax;
+}
+
+function declined(limit: number): Outcome {
+  const detail = `the value has more than ${limit} bytes; read it without max_get_bytes`;
+  return { ...failure(refused("too_large", detail, { limit }), "GET"), fields: '"declined":true,' };
 }
 
 interface CommonFields {

@@ -1,5 +1,6 @@
 /** The route for batches of independent operations. Request and response have a line for each. */
 
+import type { Static } from "@sinclair/typebox";
 import { Elysia } from "elysia";
 import { invalidRequest, refused, timedOut } from "../../../model/errors";
 import {
@@ -23,12 +24,19 @@ const WHOLE = { type: JSON_LINES } as const;
 /** The header stops nginx from holding back the first outcomes. */
 const STREAMED = { type: JSON_LINES, headers: { "X-Accel-Buffering": "no" } } as const;
 
+interface BatchRequest extends WriteRequest {
+  readonly query: Static<typeof BatchQuery>;
+}
+
+const getBytesMaxOf = ({ max_get_bytes: digits }: BatchRequest["query"]): number | null =>
+  digits === undefined ? null : Number(digits);
+
 export function batchRoutes(service: Service, replies: Replies, rules: RequestRules) {
   const { clock } = service;
   // An operation whose key does not fit into a URL has no other route, so one may be this large.
   const bodyBytesMax = httpBodyBytesMax(service.limits);
   const pace = new BatchPace(clock);
-  const runBatch = async (write: WriteRequest): Promise<Response> => {
+  const runBatch = async (write: BatchRequest): Promise<Response> => {
     const { credentials, request } = write;
     assertNoWriteHeaders(request.headers);
     const options = writeOptions(write);
@@ -59,6 +67,7 @@ export function batchRoutes(service: Service, replies: Replies, rules: RequestRu
         connection: request,
         allowance: { bytes: BATCH_SMALL_RESULTS_BYTES_MAX },
       },
+      getBytesMax: getBytesMaxOf(write.query),
       refuse: (error: unknown) => rules.refuse(error, request),
     };
     const outcomes = new OutcomeWriter(clock);
@@ -72,10 +81,17 @@ export function batchRoutes(service: Service, replies: Replies, rules: RequestRu
     return replies.body(body, typeof body === "string" ? WHOLE : STREAMED);
   };
   const environment = { service, replies, rules, pace };
-  const openStream = ({ credentials, query, request }: WriteRequest): Response => {
+  const openStream = ({ credentials, query, request }: BatchRequest): Response => {
     assertNoWriteHeaders(request.headers);
     assertUncompressed(request);
-    const stream = new OpenBatch(environment, request, credentials, readTimeoutMs(query.timeout));
+    const timeoutMs = readTimeoutMs(query.timeout);
+    const stream = new OpenBatch(
+      environment,
+      request,
+      credentials,
+      timeoutMs,
+      getBytesMaxOf(query),
+    );
     return replies.body(stream.body, STREAMED);
   };
   return new Elysia({ normalize: false }).decorate(requestState).post(

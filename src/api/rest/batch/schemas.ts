@@ -30,6 +30,13 @@ export const BatchQuery = Type.Object(
       ...OneOf(["true", "false"]),
       description: "Runs each line as it arrives, for as long as the request stays open.",
     }),
+    max_get_bytes: Type.Optional(
+      Type.String({
+        pattern: "^[1-9][0-9]{0,14}$",
+        error: "max_get_bytes must be an integer, 1 or more",
+        description: "Declines each `get` of a larger value, which would delay other outcomes.",
+      }),
+    ),
   },
   noExtraProperties,
 );
@@ -97,6 +104,9 @@ export const BatchOutcome = responseObject(
       }),
     ),
     retry_after_ms: Type.Optional(describedCount("How long to wait before a retry.")),
+    declined: Type.Optional(
+      Type.Boolean({ description: "True if the value of a `get` exceeds `max_get_bytes`." }),
+    ),
     body: Type.Union([KeyValueAnswer, SetAnswer, DeleteAnswer, TxnAnswer, Problem], {
       description: "The body that the operation's own route would return.",
     }),

@@ -58,6 +58,7 @@ export class OpenBatch {
     private readonly request: Request,
     credentials: Credentials,
     timeoutMs: number,
+    private readonly getBytesMax: number | null,
   ) {
     const { rules, service } = environment;
     if (service.node.status.leaving) throw shuttingDown();
@@ -115,7 +116,8 @@ export class OpenBatch {
     const credentials = admitted instanceof Promise ? await admitted : admitted;
     if (this.#hasEnded) return;
     const refuse = (error: unknown) => rules.refuse(error, this.request);
-    const batch = { service, credentials, options: this.#options, refuse };
+    const { getBytesMax } = this;
+    const batch = { service, credentials, options: this.#options, getBytesMax, refuse };
     let running = lines.length;
     this.#pendingBytes += bytes;
     this.#outcomes.expect(running);

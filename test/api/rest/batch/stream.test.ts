@@ -126,6 +126,52 @@ describe("POST /v1/batch?stream=true", () => {
     expect((await openStream(api)).response.status).toBe(503);
   });
 
+  test.each([
+    ["arrives after the end line", 0],
+    ["waits for earlier lines when the stream ends", 5],
+  ])("does not run an operation that %s", async (_, runningLines) => {
+    const { add, admin, api, node } = await guardedApi();
+    const { headers } = await add({ name: "ann", write: [""] });
+    for (let count = 1; count < BATCH_STREAMS_MAX; count++) await openStream(api, headers);
+    const stream = await openStream(api, headers);
+    await stream.nextLine();
+    const { promise, resolve } = Promise.withResolvers();
+    node.on("txn", (_, proceed) => promise.then(proceed));
+    if (runningLines > 0) {
+      const value = "x".repeat(BATCH_STREAM_PENDING_BYTES_MAX / runningLines + 1);
+      stream.send(...times(runningLines, { set: "running", value }), { set: "late", value });
+      await turns(20);
+    }
+    // Unlike a shutdown, an eviction leaves the node able to run the operation.
+    await openStream(api, admin.headers);
+    await turns(20);
+    resolve();
+    for (let left = runningLines; left > 0; left--) expect((await stream.next()).status).toBe(200);
+    expect(await stream.next()).toMatchObject({ end: { code: "overloaded" } });
+    stream.send({ set: "late", value: 1 });
+    await turns(20);
+    expect(node.seen("txn")).toHaveLength(runningLines);
+  });
+
+  test("declines only a get whose value exceeds max_get_bytes, and frees its memory", async () => {
+    const made = testApi();
+    const values = { fits: "é".repeat(50_000), text: `${"é".repeat(50_000)}x` };
+    await made.node.put(Object.entries(values));
+    const stream = await openStream(made.api, {}, "&max_get_bytes=100000");
+    const run = (operation: object, on = stream) => {
+      on.send(operation);
+      return on.next();
+    };
+    const declined = { status: 413, declined: true, body: { code: "too_large" } };
+    expect(await run({ get: "text" })).toMatchObject(declined);
+    expect(await run({ get: "text", consistency: "stale" })).toMatchObject(declined);
+    expect(await budgetOf(made, "large_responses")).toMatchObject({ used: 0 });
+    expect((await run({ get: "fits" })).body.value).toBe(values.fits);
+    expect(await run({ txn: { then: [{ get: "text" }] } })).toMatchObject({ status: 200 });
+    expect((await run({ get: "text" }, await openStream(made.api))).body.value).toBe(values.text);
+    expect((await openStream(made.api, {}, "&max_get_bytes=0")).response.status).toBe(400);
+  });
+
   test("stops reading from a client that does not read, and continues when it does", async () => {
     const { api, node } = testApi();
     const stream = await openStream(api);
