@@ -128,6 +128,7 @@ describe("POST /v1/batch?stream=true", () => {
 
   test.each([
     ["arrives after the end line", 0],
+    ["arrives while the last outcomes are awaited", 1],
     ["waits for earlier lines when the stream ends", 5],
   ])("does not run an operation that %s", async (_, runningLines) => {
     const { add, admin, api, node } = await guardedApi();
@@ -137,19 +138,18 @@ describe("POST /v1/batch?stream=true", () => {
     await stream.nextLine();
     const { promise, resolve } = Promise.withResolvers();
     node.on("txn", (_, proceed) => promise.then(proceed));
-    if (runningLines > 0) {
-      const value = "x".repeat(BATCH_STREAM_PENDING_BYTES_MAX / runningLines + 1);
-      stream.send(...times(runningLines, { set: "running", value }), { set: "late", value });
-      await turns(20);
-    }
+    const value = "x".repeat(BATCH_STREAM_PENDING_BYTES_MAX / 5 + 1);
+    stream.send(...times(runningLines, { set: "running", value }));
+    if (runningLines === 5) stream.send({ set: "late", value });
+    await turns(20);
     // Unlike a shutdown, an eviction leaves the node able to run the operation.
     await openStream(api, admin.headers);
+    await turns(20);
+    stream.send({ set: "late", value });
     await turns(20);
     resolve();
     for (let left = runningLines; left > 0; left--) expect((await stream.next()).status).toBe(200);
     expect(await stream.next()).toMatchObject({ end: { code: "overloaded" } });
-    stream.send({ set: "late", value: 1 });
-    await turns(20);
     expect(node.seen("txn")).toHaveLength(runningLines);
   });
 
