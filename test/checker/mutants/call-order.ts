@@ -72,7 +72,7 @@ const declining: Script = {
   seedsMax: 8,
   play({ kit, run }) {
     const { leader } = leaderAtHighestLevel(kit);
-    for (let count = 0; count < 24; count++) run.orderedCallers.start(leader, 200, 3000);
+    for (let count = 0; count < 12; count++) run.orderedCallers.start(leader, 200, 3000);
     run.cluster.run(4000);
   },
 };

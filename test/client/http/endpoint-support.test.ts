@@ -24,7 +24,8 @@ describe("the announcement", () => {
     for (const path of ["/v1/kv/absent", "/livez", "/unknown"]) {
       const announced = (await send("GET", path)).headers.get("x-balsa-supports");
       expect(announced).toBe(
-        `level=${LEVEL_MAX}, max-txn-ops=7, max-request-bytes=4096, batch-stream=1, batch-decline=1`,
+        `level=${LEVEL_MAX}, max-txn-ops=7, max-request-bytes=4096, ` +
+          "batch-stream=1, batch-decline=1",
       );
     }
   });
