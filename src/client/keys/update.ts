@@ -11,12 +11,14 @@ import type { ClientError, SchemaIssue } from "../model/errors";
 import type { NewValue, StoredValue } from "../model/values";
 import { describe, flatten } from "./schema-merge/contents";
 import { Merge } from "./schema-merge/merge";
-import { Origins } from "./schema-merge/origins";
+import { type Matches, Origins } from "./schema-merge/origins";
 import {
   findComputedField,
   findDoubleConversion,
   findDoubtfulHeir,
+  findDoubtfulTwin,
   findLostData,
+  findOverwrittenValue,
   findSharedData,
 } from "./schema-merge/refusals";
 import { Sources } from "./schema-merge/sources";
@@ -51,16 +53,31 @@ export async function applyUpdate<Value>(
   const sources = await Sources.trace(schema, [describe(stored), before]);
   const origins = new Origins(sources, before);
   let returned = before;
-  try {
-    returned = describe(await run(origins.argument));
-    const merge = new Merge(sources, origins, before, returned);
+  const mergeWith = async (moves: Matches) => {
+    const merge = new Merge(sources, origins, before, returned, moves);
     const next = storable(merge.run());
-    const doubt = findLostData(merge) ?? findDoubtfulHeir(merge) ?? findSharedData(merge);
+    const doubt =
+      findLostData(merge) ??
+      findDoubtfulHeir(merge) ??
+      findDoubtfulTwin(merge) ??
+      findSharedData(merge);
     if (doubt) throw refusal(key, doubt);
     const output = await read(parseValue(next));
-    const issue = findComputedField(merge, output) ?? findDoubleConversion(merge, output);
+    const issue =
+      findComputedField(merge, output) ??
+      findDoubleConversion(merge, output) ??
+      findOverwrittenValue(merge);
     if (issue) throw refusal(key, issue);
     return { next, output };
+  };
+  try {
+    returned = describe(await run(origins.argument));
+    const moves = origins.findMoves(returned);
+    return await mergeWith(moves).catch((error: unknown) => {
+      if (moves.size === 0) throw error;
+      // The other array may reject the stored form of a copy, for example without its defaults.
+      return mergeWith(new Map()).catch(() => Promise.reject(error));
+    });
   } finally {
     origins.unmark(flatten(returned));
   }

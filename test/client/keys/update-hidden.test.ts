@@ -49,6 +49,24 @@ test.each([
     (old) => ({ ...old, last: old }),
     { ...ann, last: ann },
   ],
+  [
+    "a copy with an id in another array",
+    { a: [one] },
+    ({ a }) => ({ b: a.map(finish) }),
+    { b: [finish(one)] },
+  ],
+  [
+    "a copy in another array beside its original",
+    { a: [one] },
+    ({ a }) => ({ a, b: a.map(finish) }),
+    { a: [one], b: [finish(hide(one))] },
+  ],
+  [
+    "an order with the id of a removed user",
+    { users: [{ ...one, name: "ann" }], orders: [] },
+    () => ({ users: [], orders: [{ id: 1, total: 2 }] }),
+    { users: [], orders: [{ id: 1, total: 2 }] },
+  ],
   ["swapped fields", { a: ann, b: bob }, ({ a, b }) => ({ a: b, b: a }), { a: bob, b: ann }],
   ["regrouped rows", [[ann], [bob, one]], ([[a], [b]]) => [[a, b]], [[ann, bob]]],
   [
@@ -93,7 +111,20 @@ test.each([
   ],
   ["two copies", [ann], ([old]) => [finish(old), finish(old)], "0"],
   ["merged items", [ann, bob], ([a, b]) => [finish({ ...a, ...b })], "0"],
-  ["a copy in another array", { a: [one] }, ({ a }) => ({ b: a.map(finish) }), "b.0"],
+  ["a copy without an id in another array", { a: [ann] }, ({ a }) => ({ b: a.map(finish) }), "b.0"],
+  ["a clone with an id in another array", { a: [one] }, ({ a }) => ({ b: hide(a) }), "b.0"],
+  [
+    "copies in two other arrays",
+    { a: [one] },
+    ({ a }) => ({ b: a.map(finish), c: a.map(finish) }),
+    "b.0",
+  ],
+  [
+    "a moved copy beside a clone",
+    { a: [one] },
+    ({ a }) => ({ b: a.map(finish), c: hide(a) }),
+    "b.0",
+  ],
   ["an item that equals a moved one", { a: [ann] }, ({ a }) => ({ a: [hide(ann)], b: a }), "a.0"],
   [
     "an item that equals the original of a moved copy",

@@ -58,6 +58,13 @@ function leafText(value: unknown): string {
 
 export const partsOf = ({ parts }: Contents): Contents[] => [...parts.values()];
 
+/** Leaves out undefined fields, which a copy through JSON lacks. */
+export const namesOf = ({ parts }: Contents): string[] =>
+  [...parts.keys()].filter((name) => parts.get(name)?.value !== undefined);
+
+export const hasFields = ({ parts }: Contents, names: readonly string[]): boolean =>
+  names.every((name) => parts.has(name));
+
 /** Returns a value and its parts at all depths. */
 export function flatten(whole: Contents): Contents[] {
   const all = [whole];
@@ -68,10 +75,19 @@ export function flatten(whole: Contents): Contents[] {
 export const leavesOf = (whole: Contents): Contents[] =>
   flatten(whole).filter(({ parts }) => parts.size === 0);
 
+export const outermost = (all: Contents[], matches: (part: Contents) => boolean): Contents[] =>
+  all.flatMap((part) => (matches(part) ? part : outermost(partsOf(part), matches)));
+
 export const partAt = (whole: Contents | undefined, path: Path): Contents | undefined =>
   path.reduce((part, name) => part?.parts.get(name), whole);
 
 export const textOf = ({ text }: Contents): string => text;
+
+/** Equal for leaves that are the same text apart from case and surrounding spaces. */
+export function normalizedTextOf({ value, text }: Contents): string {
+  const json: unknown = typeTag(value) === "Date" ? Object(value).toJSON() : value;
+  return Object(json) === json ? text : String(json).trim().toLowerCase().toUpperCase();
+}
 
 export const areEqual = (all: readonly (Contents | undefined)[]): boolean =>
   all.every((one) => one?.text === all[0]?.text);

@@ -7,10 +7,14 @@
  *     old, new   an old part is in the argument, and a new part is in the returned value
  *     hidden     stored fields and items that the output lacks; the update must keep them
  *     converted  a stored value that differs in the output; it must not be converted twice
+ *     lossy      converted in more than case, surrounding spaces or type; it must be kept too
+ *     default    a field that only the output has; it is neither hidden nor converted
  *     source     the stored part that an old part comes from (`sources.ts`)
  *     traced     an old array or object for whose parts the sources are known
  *     origin     the old part that a new part continues (`origins.ts`)
  *     mark       a symbol property on an old object, by which its copies are recognized
+ *     copy       a new object with the mark of an old one, as spread syntax makes it
+ *     clone      a duplicate without a mark, as `structuredClone` makes it
  *     owner      the closest old object around hidden data
  *     heir       a new object that gets the hidden fields of its origin
  *     successor  a new part that may continue an old one, even if that is not proven
@@ -20,7 +24,7 @@
  * `refusals.ts` refuses the update.
  */
 
-import { areEqual, type Contents, flatten, groupBy, partsOf, textOf } from "./contents";
+import { areEqual, type Contents, flatten, groupBy, namesOf, partsOf, textOf } from "./contents";
 import type { Matches, Origins } from "./origins";
 import { hasMore, type Sources } from "./sources";
 
@@ -33,6 +37,8 @@ export class Merge {
   readonly added = new Set<Contents>();
   /** The parts of each array or field that has got a new one, before and after the change. */
   readonly replacements: [olds: Contents[], news: Contents[]][] = [];
+  /** The clones that share their origin with another item, each with the items of the old array. */
+  readonly twins: [clone: Contents, origin: Contents, olds: Contents[]][] = [];
   /** The returned parts that continue an old one only by their field name. */
   private readonly unproven = new Set<Contents>();
   /** The changed fields that only the output has, such as defaults. */
@@ -45,6 +51,7 @@ export class Merge {
     readonly origins: Origins,
     readonly before: Contents,
     readonly returned: Contents,
+    private readonly moves: Matches,
   ) {}
 
   /** Returns the value to store. */
@@ -79,10 +86,10 @@ export class Merge {
   private applyToNew(part: Contents): unknown {
     this.added.add(part);
     if (part.kind === "other") return part.value;
-    const entries = Array.from(
-      part.parts,
-      ([name, inner]) => [name, this.apply(this.origins.sameAs(inner), inner)] as const,
-    );
+    const entries = Array.from(part.parts, ([name, inner]) => {
+      const origin = this.origins.sameAs(inner) ?? this.moves.get(inner);
+      return [name, this.apply(origin, inner)] as const;
+    });
     if (entries.every(([name, value]) => value === part.parts.get(name)?.value)) return part.value;
     return part.kind === "array" ? entries.map(([, item]) => item) : Object.fromEntries(entries);
   }
@@ -95,7 +102,9 @@ export class Merge {
   ): object {
     if (this.sources.ownsHidden(old)) this.heirs.push([old, part]);
     const fields = new Map(Object.entries(Object(source.value)));
-    for (const name of old.parts.keys()) if (!part.parts.has(name)) fields.delete(name);
+    // A clone through JSON lacks the undefined fields, but has not deleted them.
+    const names = this.origins.provenOrigins(part).includes(old) ? old.parts.keys() : namesOf(old);
+    for (const name of names) if (!part.parts.has(name)) fields.delete(name);
     for (const [name, field] of part.parts) {
       const previous = old.parts.get(name);
       const origin = previous
@@ -122,6 +131,12 @@ export class Merge {
       isKnown && old.text === part.text && this.origins.isRebuilt(part)
         ? new Map(Array.from(part.parts, ([at, item]) => [item, old.parts.get(at)]))
         : this.origins.match(partsOf(old), partsOf(part), isKnown);
+    for (const item of partsOf(part)) origins.set(item, this.moves.get(item) ?? origins.get(item));
+    for (const [origin, items] of groupBy(partsOf(part), (item) => origins.get(item))) {
+      const clone = items.find((item) => this.origins.provenOrigins(item).length === 0);
+      if (origin && items.length > 1 && clone?.kind === "object")
+        this.twins.push([clone, origin, partsOf(old)]);
+    }
     const news = partsOf(part).filter((item) => !origins.get(item));
     if (news.length > 0) this.replacements.push([partsOf(old), news]);
     const storedIndexes = new Map<Contents | undefined, number>(

@@ -2,6 +2,7 @@
  * Finds the origin of each part that the function of `update` returns, which is the part of its
  * argument that it continues. That is the same object or, within the same array or field, the
  * object of which it is the only copy, or the only one with equal contents or an equal `id`.
+ * A copy in another array continues its original if it keeps the `id` and is the only successor.
  *
  * A copy is recognized by a mark: a symbol property, which spread syntax copies. Its value is
  * undefined, so it is never stored. Strict comparisons see it, so it is added only where needed.
@@ -13,8 +14,10 @@ import {
   type Contents,
   flatten,
   groupBy,
+  hasFields,
   haveDifferentIds,
   idOf,
+  namesOf,
   partsOf,
   textOf,
 } from "./contents";
@@ -29,7 +32,7 @@ export class Origins {
   private readonly byMark = new Map<symbol, Contents>();
   private readonly parents = new Map<Contents, Contents>();
   /** The visible field names of the nested objects that contain hidden data. */
-  private readonly ownerFields: ReadonlySet<string>;
+  private readonly ownerShapes: string[][];
 
   constructor(
     private readonly sources: Sources,
@@ -39,7 +42,8 @@ export class Origins {
       .flatMap(flatten)
       .filter(({ kind }) => kind === "object");
     const owners = objects.filter((object) => sources.containsHidden(object));
-    this.ownerFields = new Set(owners.flatMap(({ parts }) => [...parts.keys()]));
+    const shapes = new Set(owners.map((owner) => JSON.stringify(namesOf(owner))));
+    this.ownerShapes = Array.from(shapes, (shape) => JSON.parse(shape));
     this.argument = this.mark(output, false);
   }
 
@@ -55,6 +59,33 @@ export class Origins {
     const items = partsOf(part).flatMap((item) => this.sameAs(item) ?? this.copiedFrom(item));
     const parents = new Set(items.flatMap((item) => this.parents.get(item) ?? []));
     return [...parents].filter(({ kind }) => kind === "array");
+  }
+
+  /** Returns the parts that it is or copies. */
+  provenOrigins(part: Contents): Contents[] {
+    return [this.sameAs(part) ?? this.copiedFrom(part)].flat();
+  }
+
+  /** Returns the copies that follow their marks into any array, each with its origin. */
+  findMoves(returned: Contents): Matches {
+    const moves: Matches = new Map();
+    if (this.byMark.size === 0) return moves;
+    const all = flatten(returned);
+    const claims = groupBy(
+      all.flatMap((part) => this.provenOrigins(part)),
+      (old) => old,
+    );
+    const unmarked = groupBy(all, (part) => (this.provenOrigins(part)[0] ? undefined : idOf(part)));
+    for (const copy of all.filter(({ kind }) => kind === "array").flatMap(partsOf)) {
+      const old = only(this.copiedFrom(copy));
+      if (!old || !idOf(old) || idOf(old) !== idOf(copy) || this.sameAs(copy)) continue;
+      // A clone has no mark, but it has the `id`, and the place or the fields of its original.
+      const hasClone = unmarked
+        .get(idOf(old))
+        ?.some((part) => part.path.at(-2) === old.path.at(-2) || hasFields(part, namesOf(old)));
+      if (only(claims.get(old)) && !hasClone) moves.set(copy, old);
+    }
+    return moves;
   }
 
   /** Removes the marks from the argument and from `copies`, unless they are frozen. */
@@ -107,8 +138,8 @@ export class Origins {
 
   /** Whether the field name suffices to continue `old`, because no hidden field comes with it. */
   continuesByName(old: Contents, field: Contents): boolean {
-    const hasFields = old.kind === "object" && this.sources.isTraced(old);
-    return !hasFields || !(this.isOwner(old) || this.areDistinct(old, field));
+    const isMerged = old.kind === "object" && this.sources.isTraced(old);
+    return !isMerged || !(this.isOwner(old) || this.areDistinct(old, field));
   }
 
   /** Whether `part` has a different `id`, or is a copy of something else. */
@@ -133,16 +164,21 @@ export class Origins {
    */
   private partsToMark(old: Contents): Set<Contents> {
     const { sources } = this;
-    if (sources.of(old)?.text === old.text) {
+    const hasData = (part: Contents) =>
+      sources.containsHidden(part) || sources.convertedLeaves(part).length > 0;
+    if (sources.canStoreDefaults ? !hasData(old) : sources.of(old)?.text === old.text) {
       // Without a mark, a copy of such an item could be a clone of an owner from elsewhere.
       const isAlike = (item: Contents) =>
-        !idOf(item) && [...item.parts.keys()].some((name) => this.ownerFields.has(name));
+        !idOf(item) &&
+        this.ownerShapes.some(
+          (shape) =>
+            shape.some((name) => item.parts.has(name)) &&
+            (hasFields(item, shape) || namesOf(item).every((name) => shape.includes(name))),
+        );
       return new Set(old.kind === "array" ? partsOf(old).filter(isAlike) : []);
     }
     const items = partsOf(old).filter((part) => old.kind === "array" || idOf(part));
-    const isAtStake = items.some(
-      (item) => sources.containsHidden(item) || sources.convertedLeaves(item).length > 0,
-    );
+    const isAtStake = items.some(hasData);
     const owners = partsOf(old).filter((part) => part.kind === "object" && this.isOwner(part));
     return new Set([...owners, ...items.filter((item) => isAtStake || !idOf(item))]);
   }

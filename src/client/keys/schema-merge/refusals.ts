@@ -1,7 +1,7 @@
 /**
  * Refuses an update if an old part is gone, a new part may be its successor, and data is at stake:
- * hidden data would be lost, or a value would be converted twice. It also refuses one if an old
- * object with hidden fields has two possible successors. Nothing here assigns data.
+ * hidden or lossy data would be lost, or a value would be converted twice. It also refuses one if
+ * an old object with hidden fields has two possible successors. Nothing here assigns data.
  */
 
 import type { SchemaIssue } from "../../model/errors";
@@ -10,9 +10,12 @@ import {
   describe,
   flatten,
   groupBy,
+  hasFields,
   haveDifferentIds,
   idOf,
   leavesOf,
+  namesOf,
+  outermost,
   partAt,
   partsOf,
   textOf,
@@ -24,6 +27,10 @@ const UNCLEAR =
   "it is unclear whether this is new or continues an object with data that the schema hides or " +
   "converts; change or move the original object instead of a copy, give each object of an array " +
   "a unique id, or remove the old one in a separate update";
+const OVERWRITTEN =
+  "the schema's output would overwrite a different stored value; change or move the original " +
+  "object instead of a clone, give each object of an array a unique id and move it with spread " +
+  "syntax, or remove the old one in a separate update";
 const SHARED =
   "the new item would get the hidden fields of the item that it copies; " +
   "copy that item with structuredClone";
@@ -42,7 +49,7 @@ export function findLostData(merge: Merge): SchemaIssue | undefined {
     // Nothing is lost if the new object sets the hidden fields, as with a schema that renames them.
     const names = [...new Set(olds.flatMap((old) => sources.hiddenNames(old)))];
     const losesMore = olds.some((old) => old.kind !== "object" || partsOf(old).some(isLost));
-    const unclear = news.find(({ parts }) => losesMore || names.some((name) => !parts.has(name)));
+    const unclear = news.find((part) => losesMore || !hasFields(part, names));
     if (unclear) return { message: UNCLEAR, path: unclear.path };
   }
   return undefined;
@@ -50,8 +57,7 @@ export function findLostData(merge: Merge): SchemaIssue | undefined {
 
 /** Reports an object that only equals its origin, although that has been moved or copied. */
 export function findDoubtfulHeir({ heirs, origins, returned }: Merge): SchemaIssue | undefined {
-  const provenOrigins = (part: Contents) =>
-    [origins.sameAs(part) ?? origins.copiedFrom(part)].flat();
+  const provenOrigins = (part: Contents) => origins.provenOrigins(part);
   const byContents = heirs.filter(
     ([old, part]) =>
       part !== returned && idOf(part) === undefined && !provenOrigins(part).includes(old),
@@ -60,6 +66,17 @@ export function findDoubtfulHeir({ heirs, origins, returned }: Merge): SchemaIss
   const continued = new Set(flatten(returned).flatMap(provenOrigins));
   const doubtful = byContents.find(([old]) => continued.has(old));
   return doubtful && { message: UNCLEAR, path: doubtful[1].path };
+}
+
+/** Reports a clone that equals another item, but may be the edited clone of one that is gone. */
+export function findDoubtfulTwin({ kept, sources, twins }: Merge): SchemaIssue | undefined {
+  const isAtStake = (old: Contents) => sources.containsHidden(old) || sources.containsLossy(old);
+  const doubtful = twins.find(([clone, origin, olds]) =>
+    olds.some(
+      (old) => !kept.has(old) && !haveDifferentIds(old, clone) && [old, origin].some(isAtStake),
+    ),
+  );
+  return doubtful && { message: UNCLEAR, path: doubtful[0].path };
 }
 
 /** Reports a nested object with hidden fields that a new item shares with the item it copies. */
@@ -78,16 +95,14 @@ export function findSharedData({ added, heirs, kept, origins }: Merge): SchemaIs
 
 /** `output` is the schema's output for the new value. */
 export function findDoubleConversion(merge: Merge, output: unknown): SchemaIssue | undefined {
-  const { added, kept, origins, sources } = merge;
+  const { added, kept, sources } = merge;
   const isGone = (old: Contents) => !kept.has(old);
-  // A copy with a different `id` is a new item, but it still holds converted values.
-  const copies = [...added].map(
-    (part): Succession => [origins.copiedFrom(part).filter(isGone), [part]],
+  const carried = [...possibleSuccessors(merge, isGone), ...copiesOfGone(merge)].flatMap(
+    ([olds, news]) => {
+      const converted = new Set(olds.flatMap((old) => sources.convertedLeaves(old)).map(textOf));
+      return news.flatMap(leavesOf).filter((leaf) => added.has(leaf) && converted.has(leaf.text));
+    },
   );
-  const carried = [...possibleSuccessors(merge, isGone), ...copies].flatMap(([olds, news]) => {
-    const converted = new Set(olds.flatMap((old) => sources.convertedLeaves(old)).map(textOf));
-    return news.flatMap(leavesOf).filter((leaf) => added.has(leaf) && converted.has(leaf.text));
-  });
   if (carried.length === 0) return undefined;
   // The schema may sort, so values are counted rather than compared by path.
   const [meant, read] = [merge.returned, describe(output)].map((all) =>
@@ -99,6 +114,54 @@ export function findDoubleConversion(merge: Merge, output: unknown): SchemaIssue
   return changed && { message: UNCLEAR, path: changed.path };
 }
 
+/** Reports a successor that would store the output of a lossy conversion in place of its source. */
+export function findOverwrittenValue(merge: Merge): SchemaIssue | undefined {
+  const { added, kept, origins, sources } = merge;
+  const isGone = (old: Contents) => !kept.has(old);
+  const withItems = (all: Contents[]): Contents[] =>
+    all.flatMap((part) => [part, ...(part.kind === "array" ? withItems(partsOf(part)) : [])]);
+  /** Compares the parts that have the same field names, in any item of an array. */
+  const overwritten = ([olds, news]: Succession): Contents[] => {
+    const gone = withItems(olds).filter((old) => isGone(old) && sources.containsLossy(old));
+    const lossy = new Set(gone.filter((old) => sources.isLossy(old)).map(textOf));
+    const parts = withItems(news).filter((part) => added.has(part) || part.value === undefined);
+    const found = parts.filter(({ text }) => lossy.has(text));
+    const objects = parts.filter(({ kind }) => kind === "object");
+    const fields = gone
+      .filter(({ kind }) => kind === "object")
+      .flatMap(partsOf)
+      .filter((field) => sources.containsLossy(field));
+    const inFields = Array.from(
+      groupBy(fields, ({ path }) => `${path.at(-1)}`),
+      ([name, inner]) =>
+        overwritten([
+          inner,
+          objects.map(({ parts, path }) => parts.get(name) ?? describe(undefined, [...path, name])),
+        ]),
+    );
+    return found.concat(inFields.flat());
+  };
+  const byClones = possibleSuccessors(merge, isGone).flatMap(([olds, news]) => {
+    // A number or string has no identity, so it continues an equal one that is stored as it is.
+    const unconverted = groupBy(olds, (old) => sources.of(old)?.text);
+    const clones = news.filter((part) =>
+      part.kind === "other"
+        ? !unconverted.get(part.text)?.pop()
+        : part.kind === "array" || origins.copiedFrom(part).length === 0,
+    );
+    const byId = groupBy(olds, (old) => idOf(old) ?? "");
+    return Array.from(
+      groupBy(clones, (part) => idOf(part) ?? ""),
+      ([id, parts]): Succession => [
+        id ? [id, ""].flatMap((key) => byId.get(key) ?? []) : olds,
+        parts,
+      ],
+    );
+  });
+  const [first] = [...byClones, ...copiesOfGone(merge)].flatMap(overwritten);
+  return first && { message: OVERWRITTEN, path: first.path };
+}
+
 /** Reports a changed field that the schema has computed again. */
 export function findComputedField({ unstored }: Merge, output: unknown): SchemaIssue | undefined {
   const after = unstored.length > 0 ? describe(output) : undefined;
@@ -107,6 +170,12 @@ export function findComputedField({ unstored }: Merge, output: unknown): SchemaI
 }
 
 type Succession = [olds: Contents[], news: Contents[]];
+
+/** A copy with a different `id` is a new item, but it still holds converted values. */
+const copiesOfGone = ({ added, kept, origins }: Merge): Succession[] =>
+  [...added]
+    .map((part): Succession => [origins.copiedFrom(part).filter((old) => !kept.has(old)), [part]])
+    .filter(([olds]) => olds.length > 0);
 
 /** A new part may succeed an old one if it has its place, mark or fields, and no other `id`. */
 function possibleSuccessors(merge: Merge, isGone: (old: Contents) => boolean): Succession[] {
@@ -129,7 +198,7 @@ function possibleSuccessors(merge: Merge, isGone: (old: Contents) => boolean): S
   shapes.delete("");
   const byFields = Array.from(shapes.values(), (olds): Succession => {
     const names = fieldNames(olds);
-    return [olds, added.filter(({ parts }) => names.every((name) => parts.has(name)))];
+    return [olds, added.filter((part) => hasFields(part, names))];
   });
   return [...byPlace, ...byMark, ...byFields].map(([olds, news]) => {
     const ids = new Set(olds.map(idOf));
@@ -140,8 +209,5 @@ function possibleSuccessors(merge: Merge, isGone: (old: Contents) => boolean): S
 /** Returns the field names of the first object, which may be inside an array. */
 function fieldNames(all: Contents[]): string[] {
   const [first] = outermost(all, ({ kind }) => kind === "object");
-  return [...(first?.parts.keys() ?? [])];
+  return first ? namesOf(first) : [];
 }
-
-const outermost = (all: Contents[], matches: (part: Contents) => boolean): Contents[] =>
-  all.flatMap((part) => (matches(part) ? part : outermost(partsOf(part), matches)));

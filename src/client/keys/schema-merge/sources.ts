@@ -6,6 +6,7 @@
 
 import { web } from "../../../base/web-globals";
 import type { StandardSchema } from "../../arguments/schema";
+import { storable } from "../../arguments/storable";
 import {
   areEqual,
   type Contents,
@@ -13,6 +14,8 @@ import {
   flatten,
   groupBy,
   leavesOf,
+  normalizedTextOf,
+  outermost,
   partAt,
   partsOf,
 } from "./contents";
@@ -20,8 +23,11 @@ import {
 type Pair = readonly [stored: Contents, output: Contents];
 
 export class Sources {
+  /** Whether the value reads the same once the defaults inside its arrays are stored. */
+  canStoreDefaults = false;
   private readonly sources = new Map<Contents, Contents>();
   private readonly traced = new Set<Contents>();
+  private readonly lossy = new Set<Contents>();
   private readonly arraysToProbe: Pair[] = [];
 
   static async trace(schema: StandardSchema<unknown>, [stored, output]: Pair): Promise<Sources> {
@@ -35,6 +41,13 @@ export class Sources {
         sources.addParts(pair[1], inOrder.has(pair) ? partsOf(pair[0]) : matchItems(pair));
       }
     }
+    for (const [part, source] of sources.sources) {
+      if (source.text !== part.text && !sources.isTraced(part)) sources.addLossy(source, part);
+    }
+    // A schema that throws has rejected them.
+    sources.canStoreDefaults = await sources
+      .probeDefaults(schema, [stored, output])
+      .catch(() => false);
     return sources;
   }
 
@@ -69,6 +82,46 @@ export class Sources {
     if (stored === undefined || stored.text === output.text) return [];
     if (!this.isTraced(output)) return leavesOf(output);
     return partsOf(output).flatMap((part) => this.convertedLeaves(part));
+  }
+
+  containsLossy(output: Contents): boolean {
+    return this.isLossy(output) || partsOf(output).some((part) => this.containsLossy(part));
+  }
+
+  isLossy(output: Contents): boolean {
+    return this.lossy.has(output);
+  }
+
+  private async probeDefaults(
+    schema: StandardSchema<unknown>,
+    [stored, output]: Pair,
+  ): Promise<boolean> {
+    const objects = outermost([output], ({ kind }) => kind === "array")
+      .flatMap(flatten)
+      .filter((part) => this.isTraced(part) && partsOf(part).some((field) => !this.of(field)));
+    if (objects.length === 0) return true;
+    const copy = web.structuredClone(stored.value);
+    for (const object of objects) {
+      const target = this.of(object)?.path.reduce((part, name) => part[name], Object(copy));
+      for (const [name, field] of object.parts) if (!this.of(field)) target[name] = field.value;
+    }
+    const probe = await schema["~standard"].validate(storable(copy));
+    return !probe.issues && describe(probe.value).text === output.text;
+  }
+
+  /** The items of an untraced array have no sources, so their leaves are compared by number. */
+  private addLossy(stored: Contents, output: Contents): void {
+    if (stored.kind !== output.kind) {
+      this.lossy.add(output);
+      return;
+    }
+    const sources = groupBy(leavesOf(stored), normalizedTextOf);
+    const outputs = groupBy(leavesOf(output), normalizedTextOf);
+    if ([...sources.keys()].every((text) => outputs.has(text))) return;
+    for (const [text, leaves] of outputs) {
+      const isSurplus = leaves.length > (sources.get(text)?.length ?? 0);
+      if (isSurplus) for (const leaf of leaves) this.lossy.add(leaf);
+    }
   }
 
   private add(stored: Contents | undefined, output: Contents): void {
