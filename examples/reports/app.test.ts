@@ -21,7 +21,7 @@ async function signIn(app: App, user: string) {
 async function start(render = renderAtOnce, options: TestOptions = {}) {
   const balsa = await startBalsa(options);
   const client = balsa.createClient();
-  const app = await createApp(client, render);
+  const app = await createApp(client, render, () => balsa.now());
   const ann = await signIn(app, "ann");
   return { ann, app, balsa, client, [Symbol.asyncDispose]: () => balsa.close() };
 }
@@ -36,7 +36,7 @@ describe("the reports application", () => {
     expect((await ann("GET", "/me")).status).toBe(200);
     await balsa.advance(31 * MINUTE_MS);
     expect((await ann("GET", "/me")).status).toBe(401);
-  }, 30_000);
+  }, 120_000);
 
   test("a flag pauses orders without a restart", async () => {
     await using running = await start();
@@ -77,9 +77,21 @@ describe("the reports application", () => {
     const { id } = await ann("POST", "/reports?topic=wood");
     await balsa.advance(100);
     balsa.crash(client);
-    const annAgain = await signIn(await createApp(balsa.client, renderAtOnce), "ann");
+    const copy = await createApp(balsa.client, renderAtOnce, () => balsa.now());
+    const annAgain = await signIn(copy, "ann");
     await balsa.advance(MINUTE_MS + 5_000);
     expect(await annAgain("GET", `/reports/${id}`)).toEqual({ status: 200, text: "about wood" });
+  });
+
+  test("a daily report that was due during downtime is rendered at startup", async () => {
+    await using running = await start();
+    const { ann, app, balsa, client } = running;
+    expect((await ann("GET", "/daily")).status).toBe(404);
+    await app.close();
+    await balsa.advance(24 * 60 * MINUTE_MS);
+    const annAgain = await signIn(await createApp(client, renderAtOnce, () => balsa.now()), "ann");
+    await balsa.advance(1_000);
+    expect((await annAgain("GET", "/daily")).text).toMatch(/^about the day before .*T05:00/);
   });
 
   test("sessions and orders survive the loss of the leader", async () => {

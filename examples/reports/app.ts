@@ -1,9 +1,11 @@
 /** A web application whose whole state is in Balsa, so any number of copies can run at once. */
 import { type Client, isClientError } from "balsa";
+import { type Run, runSchedules, setSchedule } from "./schedules.js";
 
 const SESSION_TTL_MS = 30 * 60_000;
 const REPORT_TTL_MS = 24 * 60 * 60_000;
 const REPORTS_LIMIT = { limit: 5, windowMs: 60_000 };
+const DAILY = { version: 1, cron: "0 6 * * *", timezone: "Europe/Berlin" };
 
 interface Session {
   user: string;
@@ -22,6 +24,7 @@ export interface App {
 export async function createApp(
   client: Client,
   render: (topic: string) => Promise<string>,
+  now = Date.now,
 ): Promise<App> {
   const sessions = client.namespace<Session>("sessions/");
   const reports = client.namespace<string>("reports/");
@@ -34,6 +37,16 @@ export async function createApp(
       await reports.set(`${user}/${id}`, await render(topic), { ttlMs: REPORT_TTL_MS });
     },
     { concurrency: 4, maxAttempts: 3, ttlMs: 60_000 },
+  );
+
+  await setSchedule(client, "daily", DAILY, now);
+  const scheduler = await runSchedules(client, now);
+  const dailyWorker = await client.queue<Run>("daily").work(
+    async ({ claim, id }) => {
+      const value = await render(`the day before ${id}`);
+      await client.txn({ if: claim, then: [{ set: "daily-report", value }] });
+    },
+    { ttlMs: 60_000 },
   );
 
   /** A real application would check a password here. */
@@ -59,6 +72,11 @@ export async function createApp(
     return report ? Response.json({ text: report.value }) : failure(404, "no such report yet");
   }
 
+  async function readDailyReport(): Promise<Response> {
+    const report = await client.get<string>("daily-report");
+    return report ? Response.json({ text: report.value }) : failure(404, "no daily report yet");
+  }
+
   async function route(request: Request): Promise<Response> {
     const { pathname, searchParams } = new URL(request.url);
     const action = `${request.method} ${pathname}`;
@@ -73,6 +91,7 @@ export async function createApp(
     if (action === "GET /me") return Response.json({ user });
     if (action === "POST /logout") return Response.json(await sessions.delete(id));
     if (action === "POST /reports") return orderReport(user, searchParams.get("topic") ?? "");
+    if (action === "GET /daily") return readDailyReport();
     const report = /^GET \/reports\/([\w-]{1,64})$/.exec(action)?.[1];
     return report === undefined ? failure(404, "no such route") : readReport(user, report);
   }
@@ -85,7 +104,7 @@ export async function createApp(
       }),
     async close() {
       flags.close();
-      await worker.close();
+      await Promise.all([worker.close(), scheduler.close(), dailyWorker.close()]);
     },
   };
 }

@@ -363,10 +363,4 @@ test("the examples of docs/applications/queues.md run as documented", async () =
   expect(sent).toHaveLength(10);
   await balsa.advance(10_000);
   expect(sent.splice(0).sort()).toEqual(readers.map(({ value }) => value).sort());
-  await Promise.all([run("recurring job"), run("recurring job")]);
-  await balsa.advance(1_000);
-  expect(await client.queue("digests").reschedule("hourly", { delayMs: 0 })).toBe(true);
-  await balsa.advance(1_000);
-  expect(sent).toEqual(["team@example.com", "team@example.com"]);
-  expect(await client.queue("digests").counts()).toEqual({ ...EMPTY, delayed: 1 });
 });

@@ -12,7 +12,7 @@ afterAll(() => rmSync(app, { recursive: true }));
 beforeAll(async () => {
   cpSync(join(import.meta.dir, "application"), app, { recursive: true });
   const example = join(projectRoot, "examples/reports");
-  cpSync(join(example, "app.ts"), join(app, "app.ts"));
+  for (const file of ["app.ts", "schedules.ts"]) cpSync(join(example, file), join(app, file));
   const tests = readFileSync(join(example, "app.test.ts"), "utf8");
   writeFileSync(join(app, "app.check.ts"), tests.replace('"bun:test"', '"vitest"'));
   // Without scripts, npm neither unpacks Bun nor builds the SQLite that Keyv's test suite lists.
