@@ -67,7 +67,7 @@ function schemaType(schema: Schema): string {
   return `{\n${fields.join("")}}`;
 }
 
-/** What Eden makes of a body that is not JSON. */
+/** What Eden makes of a response body that is not JSON. */
 const MEDIA_TYPES: Readonly<Record<string, string>> = {
   "application/octet-stream": "ArrayBuffer",
   "text/event-stream": "AsyncGenerator<{ event: string; id?: number; data: unknown }, void>",
@@ -82,6 +82,20 @@ function bodyType({ content = {} }: Body): string {
   return types.join(" | ") || "unknown";
 }
 
+/**
+ * Any value except an `ArrayBuffer` or a view of one, which Eden would send as a JSON object. Only
+ * these have both a `byteLength` and a tag. Every object has a `constructor`, without which
+ * TypeScript would reject objects that share no property with these types.
+ */
+const NOT_BINARY = [
+  "string | number | bigint | boolean | null | Record<string, unknown>",
+  "{ constructor: unknown; byteLength?: never }",
+  "{ constructor: unknown; [Symbol.toStringTag]?: never }",
+].join(" | ");
+
+const requestBodyType = (body: Body): string =>
+  body.content?.["application/octet-stream"] ? NOT_BINARY : bodyType(body);
+
 function operationType({ parameters, requestBody, responses }: Operation): string {
   const parametersIn = (location: string) => {
     const found = parameters.filter((parameter) => parameter.in === location);
@@ -91,7 +105,7 @@ function operationType({ parameters, requestBody, responses }: Operation): strin
       required: found.filter(({ required }) => required).map(({ name }) => name),
     });
   };
-  const body = requestBody ? bodyType(requestBody) : "null";
+  const body = requestBody ? requestBodyType(requestBody) : "null";
   const statuses = Object.entries(responses).map(([code, one]) => `${code}: ${bodyType(one)};\n`);
   return `{
 body: ${body}${requestBody?.required ? "" : " | undefined"};

@@ -26,6 +26,10 @@ async function main() {
   console.log(found.data?.value, found.data?.mod_revision === revision);
   const { error } = await api.v1.kv({ key }).put({ n: 1 }, { headers: { "If-None-Match": "*" } });
   if (error?.status === 412) console.log(error.value.code);
+  const bytes = api.v1.kv({ key: "bytes" });
+  const headers = { "content-type": "application/octet-stream" };
+  await bytes.put(undefined, { headers, fetch: { body: new Uint8Array([1, 2]) } });
+  console.log((await bytes.get()).data?.value);
   const txn = await api.v1.txn.post({ then: [{ then: [{ increment: "n", by: 2 }] }] });
   console.log(txn.data?.succeeded, (await api.cluster.status.get()).data?.leader?.id);
   console.log((await api.v1.kv.get({ query: { prefix: "a/", limit: 1 } })).data?.items[0].key);
@@ -43,7 +47,17 @@ async function main() {
 }
 void main();
 
+interface Upload { name: string; byteLength: number }
+export function values(upload: Upload) {
+  const { put } = api.v1.kv({ key: "a" });
+  return [put(upload), put([upload]), put({ n: 1 }), put("a"), put(1), put(null), put(new Date())];
+}
+
 export async function mistakes() {
+  // @ts-expect-error Eden would send {}.
+  api.v1.kv({ key: "a" }).put(new ArrayBuffer(1));
+  // @ts-expect-error Eden would send {"0":0}.
+  api.v1.kv({ key: "a" }).put(new Uint8Array(1));
   // @ts-expect-error The key is missing.
   api.set.post({ value: 1 });
   // @ts-expect-error A key is a string.
@@ -65,7 +79,7 @@ export async function mistakes() {
   error?.value.nothing;
 }
 `;
-const OUTPUT = "2030-01-01 true\nprecondition_failed\ntrue 1\na/b\n200\nchange true\n";
+const OUTPUT = "2030-01-01 true\nprecondition_failed\nAQI=\ntrue 1\na/b\n200\nchange true\n";
 
 test("Eden is typed and works with the installed package, beside another Elysia", async () => {
   const compilerOptions = { strict: true, module: "nodenext", skipLibCheck: true, types: [] };
