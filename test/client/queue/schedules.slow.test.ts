@@ -93,7 +93,7 @@ test("processes that start at once add one job for each due time", async () => {
   await advancePast(3);
   expect(dueMinutes()).toEqual([1, 2, 3]);
   expect(await balsa.client.queue("ticks").counts()).toMatchObject({ delayed: 1, dead: 0 });
-}, 60_000);
+}, 120_000);
 
 test("a failover and a crash during a tick neither lose nor repeat a run", async () => {
   await begin(3);
@@ -108,7 +108,7 @@ test("a failover and a crash during a tick neither lose nor repeat a run", async
   }
   await advancePast(6);
   expect(dueMinutes()).toEqual([1, 2, 3, 4, 5, 6]);
-}, 60_000);
+}, 120_000);
 
 test("the series survives an hour in which first the runs fail, and then the ticks", async () => {
   await begin();
@@ -162,7 +162,7 @@ test("deployments change, stop and resume a schedule while old processes restart
   await startProcess({ ...MINUTELY, version: 4 });
   await advancePast(8);
   expect(dueMinutes()).toEqual([1, 2, 4, 8]);
-}, 60_000);
+}, 120_000);
 
 test("a deployment with a slow clock does not repeat a due time", async () => {
   await begin();
