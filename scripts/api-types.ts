@@ -82,19 +82,11 @@ function bodyType({ content = {} }: Body): string {
   return types.join(" | ") || "unknown";
 }
 
-/**
- * Any value except an `ArrayBuffer` or a view of one, which Eden would send as a JSON object. Only
- * these have both a `byteLength` and a tag. Every object has a `constructor`, without which
- * TypeScript would reject objects that share no property with these types.
- */
-const NOT_BINARY = [
-  "string | number | bigint | boolean | null | Record<string, unknown>",
-  "{ constructor: unknown; byteLength?: never }",
-  "{ constructor: unknown; [Symbol.toStringTag]?: never }",
-].join(" | ");
-
-const requestBodyType = (body: Body): string =>
-  body.content?.["application/octet-stream"] ? NOT_BINARY : bodyType(body);
+/** Eden sends an `ArrayBuffer` as `{}`, so a request has no binary form. */
+function requestBodyType({ content = {} }: Body): string {
+  const { "application/octet-stream": _, ...others } = content;
+  return bodyType({ content: others });
+}
 
 function operationType({ parameters, requestBody, responses }: Operation): string {
   const parametersIn = (location: string) => {

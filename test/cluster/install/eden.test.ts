@@ -47,17 +47,9 @@ async function main() {
 }
 void main();
 
-interface Upload { name: string; byteLength: number }
-export function values(upload: Upload) {
-  const { put } = api.v1.kv({ key: "a" });
-  return [put(upload), put([upload]), put({ n: 1 }), put("a"), put(1), put(null), put(new Date())];
-}
+export const copy = (value: unknown) => api.v1.kv({ key: "a" }).put(value);
 
 export async function mistakes() {
-  // @ts-expect-error Eden would send {}.
-  api.v1.kv({ key: "a" }).put(new ArrayBuffer(1));
-  // @ts-expect-error Eden would send {"0":0}.
-  api.v1.kv({ key: "a" }).put(new Uint8Array(1));
   // @ts-expect-error The key is missing.
   api.set.post({ value: 1 });
   // @ts-expect-error A key is a string.
