@@ -1,4 +1,4 @@
-/** A file or directory outside the data directory, a name lookup or a server that does not respond. */
+/** A path outside the data directory, a name lookup or a server that does not respond. */
 export interface HungDependency {
   /** Such as "the audit log /var/log/balsa.jsonl". */
   readonly name: string;

@@ -173,7 +173,8 @@ describe("why: followers", () => {
   test("names the likely causes if a probe makes no progress", () => {
     const probing = knowing(leading([0, 5]), "probe.waiting", 3);
     const says =
-      "node 2 responds, but has acknowledged no entry for 20 s: its disk or its link may be slow; " +
+      "node 2 responds, but has acknowledged no entry for 20 s: " +
+      "its disk or its link may be slow; " +
       "up to 5 entries behind";
     expect(codeOf(evidence(probing, standstill({ "match/2": 20_000 })))).toEqual(["probing", says]);
   });

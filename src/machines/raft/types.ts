@@ -41,7 +41,7 @@ export interface RaftContext {
   readonly timeoutDivisor: number;
   /** Lengthens the next election timeout, so that another node replaces a stalled leader. */
   readonly electionPenaltyMs: number;
-  /** The last term in which this node's own vote synced too slowly for the normal back-off, or 0. */
+  /** The last term in which this node's vote synced too slowly for the normal back-off, or 0. */
   readonly slowVoteTerm: Term;
   /** The log's last term at startup. The stored commit index can lag by any number of terms. */
   readonly lastTermAtStart: Term;
