@@ -57,6 +57,13 @@ test("a copy stores no default that the schema would convert", async () => {
   expect(await update([{ n: 1 }], validate, ([item]) => [{ ...item, n: 2 }])).toEqual([{ n: 2 }]);
 });
 
+test("a copy keeps its stored position in an array that the schema only sorts", async () => {
+  const validate = (items) => ({ value: items.toSorted((one, other) => one.rank - other.rank) });
+  const stored = [{ rank: 2 }, { rank: 1 }, { rank: 3 }];
+  const next = await update(stored, validate, (items) => items.with(1, { ...items[1], n: 2 }));
+  expect(next).toEqual(stored.with(0, { rank: 2, n: 2 }));
+});
+
 test("a clone through JSON keeps a field that is read as undefined", async () => {
   const validate = ({ n }) => ({ value: { n, state: undefined } });
   const next = await update({ n: 1, state: "x" }, validate, (old) => ({ ...json(old), n: 2 }));

@@ -147,12 +147,11 @@ export class Merge {
       value: this.apply(origin, item, true),
     }));
     // If the schema chooses the order, the stored order stays, and new items come last.
-    const indexes = [...storedIndexes.values()];
-    const isReordered = indexes.some((index, at) => index < (indexes[at - 1] ?? 0));
+    const isReordered = this.sources.isReordered(old);
     if (isReordered) results.sort((one, other) => one.index - other.index);
     if (isReordered && this.separatesEqualItems(old, origins)) this.untraced ??= part;
     // Hidden items keep their positions.
-    const visible = new Set(indexes);
+    const visible = new Set(storedIndexes.values());
     let used = 0;
     const items = partsOf(source).flatMap<{ value: unknown }>((item, at) =>
       visible.has(at) ? (results[used++] ?? []) : item,

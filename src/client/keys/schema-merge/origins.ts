@@ -166,7 +166,12 @@ export class Origins {
     const { sources } = this;
     const hasData = (part: Contents) =>
       sources.containsHidden(part) || sources.convertedLeaves(part).length > 0;
-    if (sources.canStoreDefaults ? !hasData(old) : sources.of(old)?.text === old.text) {
+    // The stored position of an item is lost with its origin, also in an array inside the item.
+    const hasOnlyDefaults =
+      sources.canStoreDefaults &&
+      !hasData(old) &&
+      !flatten(old).some((part) => sources.isReordered(part));
+    if (hasOnlyDefaults || sources.of(old)?.text === old.text) {
       // Without a mark, a copy of such an item could be a clone of an owner from elsewhere.
       const isAlike = (item: Contents) =>
         !idOf(item) &&

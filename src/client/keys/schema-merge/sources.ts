@@ -69,6 +69,13 @@ export class Sources {
     return partsOf(output).filter((part) => this.of(part)).length < stored.parts.size;
   }
 
+  /** Whether the schema has changed the order of its items. */
+  isReordered(output: Contents): boolean {
+    if (output.kind !== "array") return false;
+    const indexes = partsOf(output).map((item) => Number(this.of(item)?.path.at(-1)));
+    return indexes.some((index, at) => index < (indexes[at - 1] ?? 0));
+  }
+
   hiddenNames(object: Contents): string[] {
     return [...(this.of(object)?.parts.keys() ?? [])].filter((name) => !object.parts.has(name));
   }
