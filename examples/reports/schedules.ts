@@ -34,6 +34,7 @@ export function setSchedule(client: Client, name: string, schedule: Schedule, no
       return save(tx, name, old, now()); // Restores a tick that was deleted by hand.
     }
     const state = plan(schedule, Math.max(now(), old?.afterMs ?? 0));
+    if (schedule.cron !== null && !state.dueAtMs) throw new Error(`${schedule.cron} is never due`);
     // A change keeps a run that is already due.
     if (schedule.cron !== null && old?.dueAtMs && old.dueAtMs <= now()) state.dueAtMs = old.dueAtMs;
     await save(tx, name, state, now());

@@ -185,6 +185,7 @@ test("startup restores a deleted tick", async () => {
 test.each([
   [{ cron: "0 * * * *" }, "raise its version"],
   [{ version: 2, cron: "daily" }, "CronPattern"],
+  [{ version: 2, cron: "0 0 30 2 *" }, "never due"],
   [{ version: 2, timezone: "Europe/Bern" }, "timezone"],
 ])("the change %j throws, and the schedule continues", async (change, message) => {
   await begin();
