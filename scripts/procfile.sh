@@ -21,6 +21,12 @@ if [ "$mode" = node ]; then
   exit 2
 fi
 
+# npm takes the flag of `npm start --port 8085` for itself, and passes on only the number.
+if [ "$npm_config_port" = true ]; then
+  echo "npm passes on only the flags after --, so run: npm start -- --port $*" >&2
+  exit 2
+fi
+
 # `balsa dev` runs the default lines in one process.
 default=$(printf 'n%s: exec src/balsa.sh dev run %s\n' 1 1 2 2 3 3)
 [ "$(cat Procfile)" = "$default" ] && exec src/balsa.sh dev "$@"

@@ -4,8 +4,8 @@ import { resolve } from "node:path";
 import { createClient, type MembersAnswer } from "../../client/index";
 import { membersOf } from "../../model/types";
 import type { DevRequest, DevResult } from "../cli/commands/dev";
+import { adviseReplacement, clientCommand, devCommand } from "./advice";
 import { FOUNDERS, Layout, supervisorOf } from "./layout";
-import { balsaCommand } from "./output";
 import {
   callSupervisor,
   callSupervisors,
@@ -39,12 +39,13 @@ export function findLeader(nodes: readonly NodeState[]): number | undefined {
   return nodes.find(({ id, report }) => report?.leaderId === id && report.term === term)?.id;
 }
 
+const isReady = ({ report }: NodeState): boolean => report?.isReady === true;
+
 const nameNodes = (ids: readonly number[]): string =>
   ids.length === 1 ? `node ${ids[0]}` : `nodes ${ids.slice(0, -1).join(", ")} and ${ids.at(-1)}`;
 
 class Control {
   readonly #layout: Layout;
-  readonly #balsa = balsaCommand();
 
   constructor(
     private readonly request: DevRequest,
@@ -58,7 +59,7 @@ class Control {
     for (const id of ids) await this.#call({ kind: "kill", id });
     return {
       text: `killed ${nameNodes(ids)}`,
-      next: `${this.#balsa} status shows the leader; ${this.#balsa} dev start undoes this`,
+      next: `${this.#status} shows the leader; ${this.#dev("start")} undoes this`,
     };
   }
 
@@ -66,14 +67,19 @@ class Control {
     const stopped = this.#layout.nodeIds().filter((id) => !this.#node(id)?.isRunning);
     const isAll = this.request.nodes.every((name) => name === "all");
     const ids = isAll ? stopped : await this.#namedNodes();
+    // A node without its data serves until the first peer refuses it.
+    const mayBeLost = ids.filter(
+      (id) => this.#node(id)?.isLost || !existsSync(this.#layout.directory(id)),
+    );
     for (const id of ids) await this.#call({ kind: "start", id });
     for (const id of ids) await this.#awaitNode(id, "serving", ({ report }) => report !== null);
+    for (const id of mayBeLost) await this.#awaitNode(id, "ready", isReady);
     return {
       text: ids.map((id) => `started node ${id}`).join("\n") || "all nodes are already running",
       next:
         this.#isolatedIds.length > 0
-          ? `the partition is still in place; ${this.#balsa} dev heal removes it`
-          : `${this.#balsa} status shows how far each node has caught up`,
+          ? `the partition is still in place; ${this.#dev("heal")} removes it`
+          : `${this.#status} shows how far each node has caught up`,
     };
   }
 
@@ -86,13 +92,13 @@ class Control {
     const dashboard = `${this.#layout.url(Math.min(...ids))}/`;
     return {
       text: `isolated ${nameNodes(ids)} from ${nameNodes(others)}; ${outcome}`,
-      next: `${dashboard} shows the partition; ${this.#balsa} dev heal removes it`,
+      next: `${dashboard} shows the partition; ${this.#dev("heal")} removes it`,
     };
   }
 
   async heal(): Promise<DevResult> {
     const ids = this.#isolatedIds;
-    const next = `${this.#balsa} status shows how far each node has caught up`;
+    const next = `${this.#status} shows how far each node has caught up`;
     if (ids.length === 0) return { text: "no node is isolated", next };
     await this.#partition([]);
     const outcome = await this.#awaitElection([this.#layout.nodeIds()]);
@@ -111,7 +117,7 @@ class Control {
     );
     if (leader === undefined) {
       const fix = this.#isolatedIds.length > 0 ? "heal" : "start";
-      throw new Error(`a new node could not reach a leader: run ${this.#balsa} dev ${fix} first`);
+      throw new Error(`a new node could not reach a leader: run ${this.#dev(fix)} first`);
     }
     const token = process.env.BALSA_TOKEN;
     const { members } = createClient({
@@ -128,11 +134,19 @@ class Control {
     const id = unfinished?.id ?? this.#unusedId(before);
     if (unfinished === undefined) await members.add(id, layout.peerAddress(id), { signal });
     await this.#call({ kind: "add", id, token });
-    await this.#awaitNode(id, "a voter", ({ report }) => report?.isReady === true);
+    await this.#awaitNode(id, "a voter", isReady);
     return {
       text: `added node ${id} at ${layout.url(id)}; it has caught up`,
-      next: `${this.#balsa} status shows the new quorum`,
+      next: `${this.#status} shows the new quorum`,
     };
+  }
+
+  get #status(): string {
+    return clientCommand(this.#layout, "status");
+  }
+
+  #dev(action: string): string {
+    return devCommand(this.#layout, action);
   }
 
   get #nodes(): readonly NodeState[] {
@@ -169,7 +183,7 @@ class Control {
           : Number(/^n?(\d+)$/.exec(name)?.[1]);
       if (id === undefined) throw new Error("there is no leader");
       if (this.#layout.isMarked(id, "removed")) {
-        throw new Error(`node ${id} was removed; ${this.#balsa} dev add adds a new node`);
+        throw new Error(`node ${id} was removed; ${this.#dev("add")} adds a new node`);
       }
       if (!this.#layout.hasNode(id)) throw new Error(`there is no node ${name}`);
       ids.add(id);
@@ -217,8 +231,9 @@ class Control {
   async #awaitNode(id: number, goal: string, isMet: (node: NodeState) => boolean): Promise<void> {
     const isDone = await this.#poll(START_WAIT_MS, () => {
       const node = this.#node(id);
-      if (!node?.isRunning) throw new Error(`node ${id} has exited; see the cluster's log`);
-      return isMet(node);
+      if (node?.isRunning) return isMet(node);
+      const advice = node?.isLost ? adviseReplacement(this.#layout, id) : "See the cluster's log";
+      throw new Error(`node ${id} has exited. ${advice}`);
     });
     if (!isDone) throw new Error(`node ${id} runs, but is not ${goal} yet; see the cluster's log`);
   }
@@ -231,7 +246,7 @@ class Control {
     const { data, signal, timeoutMs = defaultMs } = this.request;
     const deadlineMs = performance.now() + timeoutMs;
     do {
-      if (signal.aborted) throw new Error(`interrupted; see ${this.#balsa} status`);
+      if (signal.aborted) throw new Error(`interrupted; see ${this.#status}`);
       this.states = await readStates(data);
       const result = probe();
       if (result) return result;

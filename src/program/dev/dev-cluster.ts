@@ -12,6 +12,7 @@ import type { DevOptions } from "../cli/commands/dev";
 import { UsageError } from "../cli/exit-codes";
 import { type LogStream, logStreamTo } from "../process/log-stream";
 import { onStopSignal } from "../process/stop-signals";
+import { adviseOtherPorts, describeRunning } from "./advice";
 import { FOUNDERS, Layout } from "./layout";
 import { labelLine } from "./output";
 import { callSupervisor, callSupervisors } from "./protocol";
@@ -30,10 +31,7 @@ export async function runDev(options: DevOptions, only?: string): Promise<never>
   const founders = FOUNDERS.filter((id) => [undefined, `${id}`, `n${id}`].includes(only));
   if (founders.length === 0) throw new UsageError(`dev run takes one of ${FOUNDERS.join(", ")}`);
   const layout = new Layout(options);
-  const [taken] = founders.flatMap((id) => layout.findTakenPort(id) ?? []);
-  if (taken !== undefined) {
-    throw new Error(`port ${taken} is in use: is a cluster running? --port chooses other ports`);
-  }
+  for (const id of founders) await assertFreePorts(layout, id);
   mkdirSync(options.data, { recursive: true });
   for (const id of only === undefined ? [] : founders) {
     const state = await callSupervisor(options.data, id, { kind: "state" });
@@ -43,12 +41,13 @@ export async function runDev(options: DevOptions, only?: string): Promise<never>
   const exitCode = Promise.withResolvers<number>();
   const host: SupervisorHost = {
     print: (id, line) => log.write(labelLine(id, line)),
-    onExit: (code) => {
-      const isInUse = supervisors.some((each) => each.hasRunningNode || each.hasKilledNode);
-      if (isInUse) return;
-      if (only === undefined) exitCode.resolve(1);
-      // A line reports its node's failure, but outlives a node that was killed or stopped.
-      else if (code !== null && code !== 0) exitCode.resolve(code);
+    onExit: (code, isLost) => {
+      if (supervisors.some((each) => each.hasRunningNode || each.hasKilledNode)) return true;
+      // A line reports its node's failure, but outlives a node that was killed or stopped. It also
+      // outlives a lost node, because foreman would stop the cluster that must replace it.
+      const failure = only === undefined ? 1 : isLost ? null : code;
+      if (failure) exitCode.resolve(failure);
+      return !failure;
     },
   };
   const supervisors = founders.map((id) => new Supervisor(id, layout, host));
@@ -66,6 +65,14 @@ export async function runDev(options: DevOptions, only?: string): Promise<never>
   const code = await exitCode.promise;
   log.finish(FINISH_MS);
   return process.exit(code);
+}
+
+async function assertFreePorts(layout: Layout, founder: number): Promise<void> {
+  const port = layout.findTakenPort(founder);
+  if (port === undefined) return;
+  const state = await callSupervisor(layout.options.data, founder, { kind: "state" });
+  if (state !== null) throw new Error(describeRunning(layout));
+  throw new Error(`port ${port} is in use; stop its process, or ${adviseOtherPorts(layout)}`);
 }
 
 /**

@@ -10,6 +10,7 @@ import {
 } from "node:fs";
 import { join } from "node:path";
 import type { DevOptions } from "../cli/commands/dev";
+import { balsaCommand } from "./output";
 
 /** The founding nodes. Each has a supervisor and a line in the Procfile. */
 export const FOUNDERS: readonly number[] = [1, 2, 3];
@@ -89,6 +90,10 @@ export class Layout {
     return [this.#apiPort(id), this.#apiPort(id) + PEER_PORT_OFFSET].find(isTaken);
   }
 
+  isPeerPortTaken(id: number): boolean {
+    return isTaken(this.#apiPort(id) + PEER_PORT_OFFSET);
+  }
+
   /** With TLS, creates the CA and the node's certificate if they are missing. */
   async ensureCertificate(id: number): Promise<void> {
     if (!this.options.hasTls) return;
@@ -130,6 +135,7 @@ function isTaken(port: number): boolean {
     const { code, message } = error as NodeJS.ErrnoException;
     if (code === "EADDRINUSE") return true;
     const reason = code === "EACCES" ? "permission denied" : message;
-    throw new Error(`cannot listen on port ${port}: ${reason}; --port chooses other ports`);
+    const advice = `choose other ports, as in: ${balsaCommand()} dev --port 8091`;
+    throw new Error(`cannot listen on port ${port}: ${reason}; ${advice}`);
   }
 }

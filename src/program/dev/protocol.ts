@@ -37,6 +37,8 @@ export interface NodeState {
   readonly report: NodeReport | null;
   /** The exit code of the node's previous process, if there was one. */
   readonly exitCode?: number | undefined;
+  /** Whether that process exited because the cluster knows the node with other data. */
+  readonly isLost?: boolean | undefined;
 }
 
 export type SupervisorRequest =

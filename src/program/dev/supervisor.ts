@@ -1,15 +1,17 @@
 /** Runs one founder and its share of the added nodes as child processes, and outlives them. */
 import { rmSync } from "node:fs";
-import { join, resolve } from "node:path";
+import { join } from "node:path";
 import { StartupError } from "../../model/errors";
 import { lockDirectory } from "../../platform/directory-lock";
+import { adviseReplacement, describeRunning, devCommand } from "./advice";
 import { type Layout, supervisorOf } from "./layout";
-import { balsaCommand, IS_COMPILED } from "./output";
+import { IS_COMPILED } from "./output";
 import {
   callSupervisors,
   type Isolation,
   type NodeMessage,
   type NodeReport,
+  type NodeState,
   type Partition,
   type SupervisorRequest,
   type SupervisorState,
@@ -20,11 +22,16 @@ import {
 const ALLOCATOR_ENV = { MIMALLOC_PURGE_DELAY: "-1", MIMALLOC_PURGE_HOLES: "0" };
 /** The flags with which `balsa.sh` makes Bun ignore the settings of the current folder. */
 const ISOLATION_FLAG = /^--(no-env-file$|config=|tsconfig-override=)/;
+/** Matches the last line of a node whose data directory is not the one that the cluster knows. */
+const LOST_DATA = /\bwiped: /;
 
 export interface SupervisorHost {
   print(id: number, line: string): void;
-  /** Called when a node has exited, unless the supervisor is stopping. A signal gives null. */
-  onExit(exitCode: number | null): void;
+  /**
+   * Called when a node has exited, unless the supervisor is stopping. A signal gives null. Returns
+   * whether the supervisor keeps running.
+   */
+  onExit(exitCode: number | null, isLost: boolean): boolean;
 }
 
 type Process = Bun.Subprocess<"ignore", "pipe", "pipe">;
@@ -40,7 +47,7 @@ export class Supervisor {
   /** Whether a node was killed on request, so that a request to start it can follow. */
   hasKilledNode = false;
   readonly #children = new Map<number, Child>();
-  readonly #exitCodes = new Map<number, number>();
+  readonly #exits = new Map<number, Pick<NodeState, "exitCode" | "isLost">>();
   #isolation: Isolation = { isolatedIds: [], isolatedAddresses: [] };
   #isStopping = false;
 
@@ -95,8 +102,7 @@ export class Supervisor {
       lockDirectory(join(data, `dev-${this.founder}.lock`));
     } catch (error) {
       if (!(error instanceof StartupError && error.code === "data_locked")) throw error;
-      const advice = `${balsaCommand()} dev start restarts the stopped ones`;
-      throw new Error(`the nodes under ${resolve(data)} are already running; ${advice}`);
+      throw new Error(describeRunning(this.layout));
     }
   }
 
@@ -107,8 +113,8 @@ export class Supervisor {
   #state(): SupervisorState {
     const nodes = this.#nodeIds().map((id) => {
       const child = this.#children.get(id);
-      const exitCode = this.#exitCodes.get(id);
-      return { id, exitCode, isRunning: child !== undefined, report: child?.report ?? null };
+      const exit = this.#exits.get(id);
+      return { id, ...exit, isRunning: child !== undefined, report: child?.report ?? null };
     });
     const { founder, layout } = this;
     return { founder, nodes, options: layout.options, isolation: this.#isolation };
@@ -179,25 +185,38 @@ export class Supervisor {
   }
 
   async #watch(id: number, child: Process): Promise<void> {
-    await Promise.all([child.exited, this.#relay(id, child.stdout), this.#relay(id, child.stderr)]);
-    this.#exitCodes.set(id, await child.exited);
+    const [lastLine] = await Promise.all([
+      this.#relay(id, child.stderr),
+      this.#relay(id, child.stdout),
+    ]);
+    const isLost = LOST_DATA.test(lastLine);
+    this.#exits.set(id, { exitCode: await child.exited, isLost });
     this.#children.delete(id);
     const { exitCode, signalCode } = child;
     const exit = signalCode === null ? `exited ${exitCode}` : `was killed by ${signalCode}`;
-    const isFinal = this.#isStopping || this.layout.isMarked(id, "removed");
-    const advice = isFinal ? "" : `. Start it again with: ${balsaCommand()} dev start ${id}`;
-    this.host.print(id, exit + advice);
-    if (!this.#isStopping) this.host.onExit(exitCode);
+    const takesCommands = !this.#isStopping && this.host.onExit(exitCode, isLost);
+    const isFinal = !takesCommands || this.layout.isMarked(id, "removed");
+    this.host.print(id, isFinal ? exit : `${exit}. ${this.#adviseAfterExit(id, exitCode, isLost)}`);
   }
 
-  async #relay(id: number, output: ReadableStream<Uint8Array<ArrayBuffer>>): Promise<void> {
+  #adviseAfterExit(id: number, exitCode: number | null, isLost: boolean): string {
+    if (isLost) return adviseReplacement(this.layout, id);
+    const action = exitCode ? "Fix the error above, and start" : "Start";
+    return `${action} it again with: ${devCommand(this.layout, `start ${id}`)}`;
+  }
+
+  /** Prints the output, and returns its last complete line. */
+  async #relay(id: number, output: ReadableStream<Uint8Array<ArrayBuffer>>): Promise<string> {
     let rest = "";
+    let last = "";
     for await (const text of output.pipeThrough(new TextDecoderStream())) {
       const lines = (rest + text).split("\n");
       rest = lines.pop() ?? "";
       for (const line of lines) this.host.print(id, line);
+      last = lines.at(-1) ?? last;
     }
     if (rest !== "") this.host.print(id, rest);
+    return last;
   }
 }
 

@@ -89,7 +89,9 @@ test("the exit code reports failure when all nodes have died", async () => {
   await using folder = new DevFolder();
   const runner = folder.start(`env BALSA_LOG_LEVEL=loud src/balsa.sh dev --port ${folder.port}`);
   expect(await runner.gone()).toBe(1);
-  expect(runner.output()).toMatch(/\[n1\] exited 2\. Start it again with: .*balsa dev start 1/);
+  expect(runner.output()).toMatch(/exited 2\. Fix the error above, .*balsa dev start \d/);
+  // Nothing is left to receive a command after the last exit.
+  expect(runner.output()).toEndWith("exited 2\n");
 });
 
 test("npm run node restarts a killed node beside npm start, until it is stopped", async () => {

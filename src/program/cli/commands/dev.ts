@@ -8,6 +8,8 @@ import { UsageError } from "../exit-codes";
 const ACTIONS = ["kill", "start", "isolate", "heal", "add", "run"] as const;
 type Action = (typeof ACTIONS)[number];
 
+export const DEV_DEFAULTS = { data: "data", firstPort: 8081 };
+
 export interface DevOptions {
   /** The parent folder of the nodes' data directories. */
   readonly data: string;
@@ -47,8 +49,13 @@ export function addDev(program: CommandUnknownOpts, cluster: DevProgram, run: Ru
     .description("run a cluster of three nodes on this machine; kill, isolate and add nodes")
     .addArgument(new Argument("[action]", meaning).choices(ACTIONS))
     .argument("[nodes...]", "node ids, or leader; omit them to start all stopped nodes")
-    .option("--data <folder>", "data directory of the nodes", "data")
-    .option("--port <port>", "the first node's API port; peer ports are 1000 above", readPort, 8081)
+    .option("--data <folder>", "data directory of the nodes", DEV_DEFAULTS.data)
+    .option(
+      "--port <port>",
+      "the first node's API port; peer ports are 1000 above",
+      readPort,
+      DEV_DEFAULTS.firstPort,
+    )
     .option("--tls", "use TLS, with certificates generated in the data directory")
     .action((action, nodes, { data, port, tls }) =>
       run(async (context) => {
