@@ -24,7 +24,7 @@ import {
 import { FallbackHandler } from "./http/fallback";
 import { handleCounted, isUncountedBody } from "./http/large-bodies";
 import { type AllowedOrigins, allowOrigin, OriginPolicy } from "./http/origins";
-import { schemaError, unwrapRequestError } from "./http/problem";
+import { schemaError, unwrapRequestError, withBodyExample } from "./http/problem";
 import { Replies } from "./http/replies";
 import { assertUnambiguousQuery, assertUtf8Url, requestState, withFullUrl } from "./http/requests";
 import { basicRoutes } from "./keys/basic-routes";
@@ -162,7 +162,8 @@ export function createApi(service: Service, options: ApiOptions) {
       }
       const expected =
         unwrapRequestError(error) ?? (code === "VALIDATION" ? schemaError(error) : null);
-      return refuse(failed, request, expected ?? error);
+      const example = () => bodyExample(elysia, request.method, route);
+      return refuse(failed, request, expected ? withBodyExample(expected, example) : error);
     })
     .use(basicRoutes(service, keys, replies))
     .use(kvRoutes(keys))
@@ -185,6 +186,12 @@ export function createApi(service: Service, options: ApiOptions) {
   const api = app.use(openApiRoutes(app, replies, options.staticFiles));
   unrouted.setRoutes(api.routes);
   return api;
+}
+
+/** Returns the first example in the schema of a route's body, if there is one. */
+function bodyExample({ routes }: Pick<Elysia, "routes">, method: string, path: string): unknown {
+  const route = routes.find((each) => each.method === method && each.path === path);
+  return route?.hooks.body?.examples?.[0];
 }
 
 /** Returns the functions that need the connection of a request, even of a rewritten one. */

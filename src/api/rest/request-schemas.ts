@@ -269,7 +269,10 @@ export const LockParams = t.Object({
 export const LeaseParams = t.Object({ lease: lease("lease", "The lease ID.") });
 export const MemberParams = t.Object({ id: wholeNumber(memberIds) });
 
-export const SetBody = Type.Object({ key: Key, value: JsonValue, ...ttlFields }, noExtraProperties);
+export const SetBody = Type.Object(
+  { key: Key, value: JsonValue, ...ttlFields },
+  { ...noExtraProperties, examples: [{ key: "name", value: "balsa" }] },
+);
 export const CompactBody = Type.Object(
   {
     revision: Type.Integer({
@@ -279,7 +282,7 @@ export const CompactBody = Type.Object(
       examples: [900],
     }),
   },
-  noExtraProperties,
+  { ...noExtraProperties, examples: [{ revision: 900 }] },
 );
 const MemberId = Type.Integer(memberIds);
 const PeerAddress = Type.String({
@@ -288,14 +291,14 @@ const PeerAddress = Type.String({
 });
 export const AddMemberBody = Type.Object(
   { id: MemberId, peer_address: PeerAddress },
-  noExtraProperties,
+  { ...noExtraProperties, examples: [{ id: 4, peer_address: "127.0.0.1:9084" }] },
 );
 export const ChangeMemberBody = Type.Object(
   {
     peer_address: Type.Optional(PeerAddress),
     learner: Type.Optional(Type.Boolean({ description: "False promotes a learner immediately." })),
   },
-  noExtraProperties,
+  { ...noExtraProperties, examples: [{ learner: false }] },
 );
 export const TransferBody = Type.Object(
   { to: Type.Optional(MemberId) },
@@ -303,5 +306,6 @@ export const TransferBody = Type.Object(
     ...noExtraProperties,
     default: {},
     description: "Optional. Without `to`, the leader picks a voter.",
+    examples: [{ to: 2 }],
   },
 );

@@ -55,7 +55,11 @@ export function readFlags(args: readonly string[], flags: readonly Flag[]): Map<
       throw badFlag(`${JSON.stringify(args[token.index])} is not a flag`);
     const { inlineValue, name, rawName, value = "" } = token;
     const type = Object.hasOwn(options, name) ? options[name]?.type : undefined;
-    if (type === undefined) throw badFlag(`there is no flag ${rawName}`);
+    if (type === undefined) {
+      const isApi = name === "port" && Object.hasOwn(options, "api");
+      const hint = isApi ? ": set the port with --api, as in --api 8080" : "";
+      throw badFlag(`there is no flag ${rawName}${hint}`);
+    }
     if (given.has(name)) throw badFlag(`${rawName} is given twice`);
     if (type === "boolean" && inlineValue) throw badFlag(`${rawName} takes no value`);
     if (type === "string" && value === "") throw badFlag(`${rawName} needs a value`);

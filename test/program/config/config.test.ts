@@ -242,7 +242,7 @@ describe("an invalid flag is rejected with a hint", () => {
     [["--id", "--api", "x"], "--id needs a value, but --api follows"],
     [["--id", "1", "--id", "1"], "--id is given twice"],
     [["--help=yes"], "--help takes no value"],
-    [[...id, "--port", "1"], "there is no flag --port"],
+    [[...id, "--port", "1"], "there is no flag --port: set the port with --api"],
     [[...id, "--constructor", "1"], "there is no flag --constructor"],
     [[...id, "--join", "80811"], "--join 80811 is not host:port"],
     [[...id, "--join", "h:1,"], "--join  is not host:port"],

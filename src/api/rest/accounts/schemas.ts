@@ -65,7 +65,10 @@ const Password = Type.String({
 });
 
 export const AccountParams = t.Object({ account: Name });
-export const RightsBody = Type.Object(rights, noExtraProperties);
+export const RightsBody = Type.Object(rights, {
+  ...noExtraProperties,
+  examples: [{ read: ["app/"] }],
+});
 export const PasswordBody = Type.Object(
   { password: Password },
   { ...noExtraProperties, examples: [{ password: "correct horse battery" }] },

@@ -21,7 +21,10 @@ const Ttl = Type.String({
   description: "The TTL: how long the lease lasts without renewal. At least 2s.",
   examples: ["30s"],
 });
-export const GrantBody = Type.Object({ ttl: Ttl }, noExtraProperties);
+export const GrantBody = Type.Object(
+  { ttl: Ttl },
+  { ...noExtraProperties, examples: [{ ttl: "30s" }] },
+);
 export const RenewBody = Type.Object(
   { leases: Type.Array(Lease, { minItems: 1, maxItems: LEASES_RENEWED_MAX }) },
   { ...noExtraProperties, examples: [{ leases: ["1204", "1207"] }] },
@@ -41,7 +44,10 @@ export const LockBody = Type.Object(
     examples: [{ ttl: "10s", value: "worker-1" }],
   },
 );
-export const ProclaimBody = Type.Object({ token: Count, value: JsonValue }, noExtraProperties);
+export const ProclaimBody = Type.Object(
+  { token: Count, value: JsonValue },
+  { ...noExtraProperties, examples: [{ token: 1207, value: "worker-1" }] },
+);
 
 const Token = Type.Integer({
   minimum: 0,

@@ -1,5 +1,6 @@
 /** Converts errors to HTTP statuses and problem details (RFC 9457). */
 
+import { ValueErrorType } from "@sinclair/typebox/errors";
 import {
   invalidRequest,
   RequestError,
@@ -93,7 +94,12 @@ function printableDetail(detail: string): string {
 interface ValidationFailure {
   readonly type: string;
   readonly valueError?:
-    | { readonly path?: string; readonly message?: string; readonly schema?: { error?: unknown } }
+    | {
+        readonly type?: ValueErrorType;
+        readonly path?: string;
+        readonly message?: string;
+        readonly schema?: { error?: unknown };
+      }
     | undefined;
   /** The `error` option of the failed schema. For a nested field, it is in `valueError.schema`. */
   readonly customError?: unknown;
@@ -101,11 +107,31 @@ interface ValidationFailure {
 
 /** Returns an `invalid_request` error that names the field that failed validation. */
 export function schemaError(failure: ValidationFailure): RequestError {
+  const { path = "", message = "invalid value", type } = failure.valueError ?? {};
+  if (type === ValueErrorType.ObjectRequiredProperty && failure.type !== "query") {
+    return invalidRequest(`${failure.type}: the required field "${path.slice(1)}" is missing`);
+  }
   const customMessage = failure.customError ?? failure.valueError?.schema?.error;
   if (typeof customMessage === "string") return invalidRequest(customMessage);
-  const { path = "", message = "invalid value" } = failure.valueError ?? {};
   const part = path === "" ? failure.type : `${failure.type} ${path.slice(1)}`;
   return invalidRequest(`${part}: ${message.charAt(0).toLowerCase()}${message.slice(1)}`);
+}
+
+/** The errors of a caller who may not know what the body should look like. */
+const NEEDS_EXAMPLE = /^the body is not JSON|: the required field ".*" is missing$/;
+/** The syntax errors of `'{"key":"a"}'`, `{key:a}` and `{\"key\":\"a\"}`. */
+const MANGLED_QUOTES = /found a single quote$|in double quotes, but found '[\w\\]'$/;
+const QUOTES_ADVICE =
+  "; if a shell has changed the quotes, as those of Windows do, save the JSON in a file and send " +
+  'it with curl -d "@body.json"';
+
+/** Adds the route's `example` to the error for a body that is malformed or incomplete. */
+export function withBodyExample(error: RequestError, example: () => unknown): RequestError {
+  const { detail } = error.facts;
+  if (error.code !== "invalid_request" || !NEEDS_EXAMPLE.test(detail)) return error;
+  const advice = MANGLED_QUOTES.test(detail) ? QUOTES_ADVICE : "";
+  const json = JSON.stringify(example());
+  return invalidRequest(`${detail}${advice}${json ? `; an example of a body is ${json}` : ""}`);
 }
 
 /** Returns the `RequestError` that `error` is or that Elysia has wrapped in it, or null. */

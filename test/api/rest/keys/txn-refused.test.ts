@@ -19,7 +19,7 @@ describe("a transaction is refused before it reaches the node", () => {
     [
       "for an operation without a value",
       { then: [set("a"), { set: "b" }] },
-      "then 1 value: expected required property",
+      expect.stringContaining('then 1: the required field "value" is missing; an example'),
     ],
     ["for an unknown operation", { else: [{ append: "a" }] }, `else 0: ${one}`],
     ["for an operation that is none", { then: ["a"] }, `then 0: ${one}`],

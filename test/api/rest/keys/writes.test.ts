@@ -46,10 +46,14 @@ describe("no hot route accesses request.body", () => {
   }
 });
 
+const missing = (field: string) =>
+  `body: the required field "${field}" is missing; ` +
+  'an example of a body is {"key":"name","value":"balsa"}';
+
 describe("POST /set rejects an invalid body and names the error", () => {
   const cases = [
-    ['{"key":"k"}', "body value: expected required property"],
-    ['{"value":1}', "body key: expected required property"],
+    ['{"key":"k"}', missing("value")],
+    ['{"value":1}', missing("key")],
     ['{"key":1,"value":1}', "body key: expected string"],
     ['{"key":"k","value":1,"expires":5}', "body expires: unexpected property"],
     [
@@ -92,8 +96,8 @@ describe("POST /set parses JSON regardless of the content type", () => {
   });
 
   const refused: readonly (readonly [body: string, detail: string])[] = [
-    ['{"key":"k"}', "body value: expected required property"],
-    ['{"value":1}', "body key: expected required property"],
+    ['{"key":"k"}', missing("value")],
+    ['{"value":1}', missing("key")],
     ['{"key":"k","value":1,"expires":5}', "body expires: unexpected property"],
     [
       '{"key":"k","value":1,"ttl":5}',
