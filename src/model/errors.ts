@@ -92,7 +92,8 @@ export const REQUEST_ERROR_CODES = [
   /** The node is stopping. Use another node. */
   "shutting_down",
   /**
-   * The leader failed or lost leadership after it accepted the write.
+   * The write may have reached a leader, but its result was lost: a node stopped, the leader
+   * changed, or an earlier attempt got no response.
    * @outcome `unknown`
    */
   "outcome_unknown",

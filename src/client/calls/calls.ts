@@ -224,7 +224,7 @@ export class Calls {
       if (!retries.recordFailure(result)) throw retries.finalError(result);
       this.endpoints.failOver(current);
       const hasTime = await this.backOff(call, retries, result, deadline);
-      if (!hasTime) throw retries.finalError(result);
+      if (!hasTime) throw retries.finalError(result, this.runtime.nowMs() - deadline.startedAtMs);
     }
   }
 

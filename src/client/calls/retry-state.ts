@@ -1,7 +1,7 @@
 /** Tracks the attempts of a call, decides whether to retry, and builds the final error. */
 import type { Call } from "../http/call";
 import { type AttemptContext, clientError, isDenial } from "../http/error-mapping";
-import type { ClientError } from "../model/errors";
+import { BalsaError, type ClientError } from "../model/errors";
 
 /** These results are cached under the idempotency key, so they hold for every attempt. */
 const CACHED_CODES: ReadonlySet<string> = new Set([
@@ -101,9 +101,13 @@ export class RetryState {
     return shouldRetry;
   }
 
-  /** Returns the error to throw. Its outcome accounts for all attempts, not only the `last`. */
-  finalError(last: ClientError): ClientError {
-    const error = this.lastFailure ?? this.unreachableError(last);
+  /**
+   * Returns the error to throw. Its outcome accounts for all attempts, not only the `last`. Pass
+   * `elapsedMs` if the call has run out of time.
+   */
+  finalError(last: ClientError, elapsedMs?: number): ClientError {
+    const failure = this.lastFailure ?? this.unreachableError(last);
+    const error = elapsedMs === undefined ? failure : this.withOtherAttempts(failure, elapsedMs);
     const { detail, endpoint, outcome, status } = error.facts;
     // `Sessions` sends the write under a new key after `session_expired`, so that code must never
     // hide an earlier attempt.
@@ -121,6 +125,28 @@ export class RetryState {
         ...(status !== null && { status }),
       },
     );
+  }
+
+  /**
+   * A missing response explains little, and the last attempt gets only the time that is left. Any
+   * other failure is out of date once its node refuses connections.
+   */
+  private withOtherAttempts(error: ClientError, elapsedMs: number): ClientError {
+    const { code, facts } = error;
+    const parts = [facts.detail];
+    const latest = this.byEndpoint?.get(facts.endpoint);
+    if (code !== "unreachable" && latest?.code === "unreachable") {
+      parts.push(`that node then became unreachable: ${latest.facts.detail}`);
+    }
+    if (code === "no_answer" && this.failures > 1) {
+      parts.push(`the call made ${this.failures} attempts in ${Math.round(elapsedMs)} ms`);
+      for (const [endpoint, { facts: other }] of this.byEndpoint ?? []) {
+        if (endpoint === facts.endpoint) continue;
+        parts.push(other.status === null ? other.detail : `${endpoint} reported: ${other.detail}`);
+      }
+    }
+    if (parts.length === 1) return error;
+    return new BalsaError(code, { ...facts, detail: parts.join("; ") }) as ClientError;
   }
 
   /**

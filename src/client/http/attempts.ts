@@ -166,7 +166,7 @@ export function abortedError(tried: AttemptContext, isSent: boolean): ClientErro
 }
 
 export const timedOutError = ({ attemptMs, tried }: PlannedAttempt): ClientError =>
-  noResponseError(tried, `timed out after ${Math.round(attemptMs)} ms`);
+  noResponseError(tried, `the attempt timed out after ${Math.round(attemptMs)} ms`);
 
 /** `failure` is the node's own error, if it rejected the request. */
 export function wrongCluster(

@@ -54,9 +54,12 @@ export function errorToJson({ code, facts }: ClientError): Readonly<Record<strin
 }
 
 function describeClientError({ code, facts }: ClientError): string {
-  const { idempotencyKey, outcome, retryable } = facts;
+  const { endpoint, idempotencyKey, outcome, retryable } = facts;
   // Names the CLI flag instead of the client option.
-  const detail = facts.detail.replace("as `ca`", "with --ca or BALSA_CA");
+  const text = facts.detail.replace("as `ca`", "with --ca or BALSA_CA");
+  // The client chooses among the endpoints, so the user cannot tell which one "this node" is.
+  const isFromNode = facts.status !== null && text.includes("this node");
+  const detail = isFromNode ? `${text} (reported by ${endpoint})` : text;
   if (code === "unreachable") return `${detail}; is one running? balsa dev starts a cluster`;
   if (code === "unauthenticated") {
     const isCertificate = detail.includes("certificate");

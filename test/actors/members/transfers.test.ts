@@ -35,6 +35,14 @@ describe("a transfer to a frozen node", () => {
     });
   }
 
+  test("names the leader in the error that a follower passes on", () => {
+    const { leader, sim, target } = settled("forwarded");
+    const [via] = sim.others(leader, target);
+    sim.pause(target);
+    const transfer = sim.transfer(target, { on: via });
+    expect(() => transfer.wait()).toThrow(`node ${leader.id} remains the leader`);
+  });
+
   test("leaves no write with an unknown outcome", () => {
     const { leader, sim, target } = settled("writes meanwhile");
     sim.pause(target);

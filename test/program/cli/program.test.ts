@@ -68,6 +68,16 @@ describe("exit codes", () => {
     expect(await answered(["status"], 503, "no_leader")).toMatchObject({ code: 1 });
   });
 
+  test("1 for a node that is stopping, with its address", async () => {
+    const fields = { detail: "this node is shutting down" };
+    expect(
+      await answered(["get", "a", "--endpoints", B], 503, "shutting_down", fields),
+    ).toMatchObject({
+      code: 1,
+      err: `balsa: this node is shutting down (reported by ${B})`,
+    });
+  });
+
   test("4 for an unknown write outcome, with retry instructions", async () => {
     const cli = new TestCli();
     for (const endpoint of [A, B, C]) cli.network.script(endpoint, "answer lost");

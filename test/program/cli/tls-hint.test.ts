@@ -13,7 +13,9 @@ test("distinguishes a TLS endpoint from one that resets connections", async () =
   cli.network.script("http://a:1", "request lost");
   const request = async (usesTls: boolean) =>
     (await cli.run(["--endpoints", "a:1", "get", "k"], { usesTls })).err.split("\n");
-  const lost = "balsa: no response from http://a:1: the connection was lost";
+  const lost = expect.stringMatching(
+    /^balsa: no response from \S+ the connection was lost; the call/,
+  );
   expect(await request(false)).toEqual([lost]);
   const hint = "balsa: http://a:1 uses TLS: pass its CA certificate with --ca or BALSA_CA";
   expect(await request(true)).toEqual([lost, hint]);
