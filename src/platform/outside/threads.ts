@@ -45,7 +45,9 @@ async function sendWithRetry(thread: Worker, call: Call): Promise<TaskReply> {
 
 function send(thread: Worker, call: Call, pauseMs: number): Promise<TaskReply> {
   const { promise, reject, resolve } = Promise.withResolvers<TaskReply>();
-  thread.onmessage = ({ data }: MessageEvent<TaskReply>) => resolve(data);
+  // Bun delivers no other reply until this handler and its microtasks have returned. A caller that
+  // blocks in one of them, as `expect().rejects` of `bun test` does, would wait forever.
+  thread.onmessage = ({ data }: MessageEvent<TaskReply>) => setImmediate(resolve, data);
   thread.onerror = ({ message }) => reject(new Error(`a worker thread failed: ${message}`));
   post(thread, call, pauseMs);
   return promise;
