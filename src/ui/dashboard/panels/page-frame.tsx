@@ -50,9 +50,9 @@ export function Page() {
             {mayInspect ? <Diagnosis /> : <NoInspection />}
             <div class="row cluster-row">
               <ClusterPanel />
-              {mayInspect && <LoadPanel />}
+              {mayInspect && <TimelinePanel />}
             </div>
-            {mayInspect && <TimelinePanel />}
+            {mayInspect && <LoadPanel />}
             <LogPanel />
           </>
         )}
