@@ -150,6 +150,8 @@ test.skipIf(!hasBrowser)(
         const tab = await openPage(browser, url, { width: 390, height: 844 });
         await expectEveryPanelFilled(tab);
         expect(new URL(tab.page.url()).host).toBe(new URL(urlOf(home)).host);
+        const figure = await tab.page.locator(".cluster-figure").boundingBox();
+        expect(figure?.height).toBeGreaterThanOrEqual(340);
         for (const view of ["Keys", "Statecharts", "Cluster"] as const) {
           await show(tab.page, view);
           await waitForElement(tab.page, ".panel");

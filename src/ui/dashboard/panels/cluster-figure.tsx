@@ -4,16 +4,17 @@ import { useRef } from "preact/hooks";
 import { nodeName } from "../live/node-names";
 import { formatCount, formatRate } from "../view/formats";
 import {
-  type Curve,
+  cardWidthMax,
   curveBetween,
   type Flow,
   type FlowKind,
+  labelPosition,
   layOutRing,
   type NodePosition,
 } from "../view/links";
 import { findLeader, type NodeView, roleTitle } from "../view/node-view";
 import { type Band, layOutSides, type Side } from "../view/partition";
-import { useSize } from "./use-size";
+import { type Size, useSize } from "./use-size";
 
 export interface LinkState {
   /** Null if the rate of messages is unknown. */
@@ -55,7 +56,12 @@ export function ClusterFigure({
   const split = sides.length > 0 ? layOutSides(sides) : null;
   const isWithinSide = ({ from, to }: Link) =>
     sides.every(({ ids }) => ids.includes(from.id) === ids.includes(to.id));
-  const positions = split?.positions ?? layOutRing(nodes.map(({ id }) => id));
+  const ids = nodes.map(({ id }) => id);
+  const { heightPx, positions } = split ?? layOutRing(ids, size.width);
+  const style = {
+    minHeight: `${split ? heightPx : Math.max(heightPx, INITIAL_SIZE.height)}px`,
+    "--card-width-max": `${cardWidthMax(size.width)}px`,
+  };
   const links = positions.flatMap((from) =>
     positions.flatMap((to): Link[] => {
       const state = from === to ? null : linkState(from.id, to.id);
@@ -63,19 +69,19 @@ export function ClusterFigure({
     }),
   );
   return (
-    <div class="cluster-figure" ref={box} style={{ minHeight: split ? `${split.heightPx}px` : "" }}>
+    <div class="cluster-figure" ref={box} style={style}>
       {split?.bands.map((band) => (
         <SideBand key={band.ids.join()} band={band} />
       ))}
       <svg viewBox={`0 0 ${size.width} ${size.height}`} aria-hidden="true">
         {links.filter(isWithinSide).map((link) => (
-          <LinkLine
-            key={`${link.from.id}-${link.to.id}`}
-            link={link}
-            bow={curveBetween(link.from, link.to, size)}
-            isMain={split === null && link.from.id === leaderId}
-          />
+          <LinkLine key={`${link.from.id}-${link.to.id}`} link={link} size={size} />
         ))}
+        {links
+          .filter(({ from }) => split === null && from.id === leaderId)
+          .map((link) => (
+            <LinkRate key={link.to.id} link={link} size={size} />
+          ))}
       </svg>
       {positions.map((position) => {
         const node = nodes.find(({ id }) => id === position.id);
@@ -92,17 +98,22 @@ export function ClusterFigure({
           )
         );
       })}
-      <ul class="unseen">
-        {links.map(({ fault, flow, from, to }) => (
-          <li key={`${from.id}-${to.id}`}>
-            Node {nodeName(from.id)} to node {nodeName(to.id)}:{" "}
-            {fault ?? (flow === null ? "open" : `${formatRate(flow.perSecond)} messages/s`)}
-          </li>
-        ))}
-      </ul>
+      <LinkList links={links} />
     </div>
   );
 }
+
+/** The links as text, for screen readers. */
+const LinkList = ({ links }: { links: readonly Link[] }) => (
+  <ul class="unseen">
+    {links.map(({ fault, flow, from, to }) => (
+      <li key={`${from.id}-${to.id}`}>
+        Node {nodeName(from.id)} to node {nodeName(to.id)}:{" "}
+        {fault ?? (flow === null ? "open" : `${formatRate(flow.perSecond)} messages/s`)}
+      </li>
+    ))}
+  </ul>
+);
 
 function SideBand({ band: { height, ids, kind, title, top } }: { band: Band }) {
   return (
@@ -126,22 +137,25 @@ const KIND_TITLES: Readonly<Record<FlowKind, string>> = {
   quiet: "",
 };
 
-function LinkLine({ bow, isMain, link }: { link: Link; bow: Curve; isMain: boolean }) {
-  const { fault, flow } = link;
+function LinkLine({ link: { fault, flow, from, to }, size }: { link: Link; size: Size }) {
+  const path = curveBetween(from, to, size);
   const kind = fault !== null ? "broken" : (flow?.kind ?? "quiet");
   const isFlowing = fault === null && flow !== null && flow.perSecond > 0;
   return (
     <g class="link" data-kind={kind}>
-      <path class="link-line" d={bow.path} />
-      {isFlowing && (
-        <path class="link-flow" data-pace={animationSpeed(flow.perSecond)} d={bow.path} />
-      )}
-      {isMain && isFlowing && (
-        <text class="link-rate" x={bow.label.x} y={bow.label.y} text-anchor={bow.label.anchor}>
-          {formatRate(flow.perSecond)}/s {KIND_TITLES[flow.kind]}
-        </text>
-      )}
+      <path class="link-line" d={path} />
+      {isFlowing && <path class="link-flow" data-pace={animationSpeed(flow.perSecond)} d={path} />}
     </g>
+  );
+}
+
+/** The rate of messages on a link, above the card of the node that receives them. */
+function LinkRate({ link: { fault, flow, to }, size }: { link: Link; size: Size }) {
+  if (fault !== null || flow === null || flow.perSecond === 0) return null;
+  return (
+    <text class="link-rate" {...labelPosition(to, size)}>
+      {formatRate(flow.perSecond)}/s {KIND_TITLES[flow.kind]}
+    </text>
   );
 }
 

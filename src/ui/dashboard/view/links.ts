@@ -10,56 +10,64 @@ export interface NodePosition {
   readonly y: number;
 }
 
-/** The radii of the ring, as fractions of the figure's size. */
-const RADIUS_X = 0.33;
-const RADIUS_Y = 0.34;
+/** The largest size of a node's card, and the space above it for a label. In CSS pixels. */
+const CARD_WIDTH_MAX = 220;
+export const CARD_HEIGHT = 84;
+export const LABEL_HEIGHT = 22;
+/** The space around a card, which includes the outline of the selected one. */
+const CARD_MARGIN = 6;
+const ROW_HEIGHT = LABEL_HEIGHT + CARD_HEIGHT + CARD_MARGIN;
+/** The largest horizontal radius of the ring, as a fraction of the figure's width. */
+const RADIUS_MAX = 0.33;
 
-/** One node is in the middle, two are side by side, more form a ring that starts at the top. */
-export function layOutRing(ids: readonly number[]): readonly NodePosition[] {
-  const ordered = ids.toSorted((one, other) => one - other);
-  if (ordered.length === 1) return ordered.map((id) => ({ id, x: 0.5, y: 0.5 }));
-  const start = ordered.length === 2 ? Math.PI : -Math.PI / 2;
-  const positions = ordered.map((id, at) => {
-    const angle = start + (2 * Math.PI * at) / ordered.length;
-    return { id, x: 0.5 + RADIUS_X * Math.cos(angle), y: 0.5 + RADIUS_Y * Math.sin(angle) };
-  });
-  return centreVertically(positions);
+/** The width that a card may take, so that two fit side by side in a figure of `width` pixels. */
+export const cardWidthMax = (width: number): number => Math.min(CARD_WIDTH_MAX, 0.44 * width);
+
+/**
+ * Places the nodes clockwise from the top, in rows of at most two. A row has space for its cards
+ * and their labels if the figure is at least `heightPx` high.
+ */
+export function layOutRing(ids: readonly number[], width: number) {
+  const count = ids.length;
+  const rows = count <= 2 ? 1 : Math.floor(count / 2) + 1;
+  const heightPx = rows * ROW_HEIGHT;
+  const halfCard = (cardWidthMax(width) / 2 + CARD_MARGIN) / width;
+  const radius = Math.min(RADIUS_MAX, 0.5 - halfCard);
+  const yOf = (row: number) => (row * ROW_HEIGHT + LABEL_HEIGHT + CARD_HEIGHT / 2) / heightPx;
+  const positions = ids
+    .toSorted((one, other) => one - other)
+    .map((id, at): NodePosition => {
+      if (count === 2) return { id, x: at === 0 ? 0.5 - radius : 0.5 + radius, y: yOf(0) };
+      const row = Math.min(at, count - at);
+      const isAlone = row === 0 || row === count / 2;
+      const offset = Math.max(halfCard, radius * Math.sin((2 * Math.PI * row) / count));
+      const x = isAlone ? 0.5 : at === row ? 0.5 + offset : 0.5 - offset;
+      return { id, x, y: yOf(row) };
+    });
+  return { heightPx, positions };
 }
 
-/** Centres the nodes vertically, because a ring of three reaches further up than down. */
-function centreVertically(positions: readonly NodePosition[]): readonly NodePosition[] {
-  const ys = positions.map(({ y }) => y);
-  const shift = 0.5 - (Math.min(...ys) + Math.max(...ys)) / 2;
-  return positions.map((position) => ({ ...position, y: position.y + shift }));
+interface FigureSize {
+  readonly width: number;
+  readonly height: number;
 }
 
-/** A curve between two places, beside the curve of the opposite direction. */
-export interface Curve {
-  readonly path: string;
-  /** The label position, on the side facing away from the opposite curve. */
-  readonly label: { readonly x: number; readonly y: number; readonly anchor: string };
-}
+/** The centre of the label above a node's card. **Units**: CSS pixels. */
+export const labelPosition = ({ x, y }: NodePosition, size: FigureSize) => ({
+  x: x * size.width,
+  y: y * size.height - (CARD_HEIGHT + LABEL_HEIGHT) / 2,
+});
 
-/** The curve from `one` to `other`, bent to the right. **Units**: CSS pixels. */
-export function curveBetween(
-  one: NodePosition,
-  other: NodePosition,
-  size: { width: number; height: number },
-): Curve {
+/** The SVG path from `one` to `other`, bent to the right. **Units**: CSS pixels. */
+export function curveBetween(one: NodePosition, other: NodePosition, size: FigureSize): string {
   const [x1, y1] = [one.x * size.width, one.y * size.height];
   const [x2, y2] = [other.x * size.width, other.y * size.height];
   const length = Math.hypot(x2 - x1, y2 - y1) || 1;
-  const offset = Math.min(14, length / 12);
+  const offset = Math.min(28, length / 6);
   const [bendX, bendY] = [(-(y2 - y1) / length) * offset, ((x2 - x1) / length) * offset];
-  const [middleX, middleY] = [(x1 + x2) / 2 + bendX, (y1 + y2) / 2 + bendY];
   const point = (x: number, y: number) => `${Math.round(x * 10) / 10} ${Math.round(y * 10) / 10}`;
-  const control = point(middleX + bendX, middleY + bendY);
-  const isLevel = Math.abs(bendX) < offset / 3;
-  const anchor = isLevel ? "middle" : bendX > 0 ? "start" : "end";
-  return {
-    path: `M${point(x1, y1)}Q${control} ${point(x2, y2)}`,
-    label: { x: middleX + bendX, y: middleY + bendY, anchor },
-  };
+  const control = point((x1 + x2) / 2 + bendX, (y1 + y2) / 2 + bendY);
+  return `M${point(x1, y1)}Q${control} ${point(x2, y2)}`;
 }
 
 /** The kind shown for a flow. Votes come first because they are rare. */
