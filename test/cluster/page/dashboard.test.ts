@@ -25,6 +25,7 @@ import {
   show,
   urlOf,
   waitForElement,
+  waitForElements,
   writeSome,
 } from "./page-actions";
 
@@ -134,6 +135,26 @@ test.skipIf(!hasBrowser)(
         other.signal("SIGCONT");
         await waitForElement(page, `.node[data-node="${other.id}"][data-presence="live"]`);
         expect(consoleErrors).toEqual([]);
+      }),
+    ),
+  TEST_MS_MAX,
+);
+
+test.skipIf(!hasBrowser)(
+  "data whose requests hang is marked as out of date until they succeed again",
+  () =>
+    withCluster({}, (cluster) =>
+      withBrowser(async (browser) => {
+        const { one: home } = await rolesOf(cluster);
+        const { page } = await openPage(browser, `${urlOf(home)}#usage`);
+        await waitForElement(page, ".panel-memory .panel-note");
+        await waitForElement(page, '[class*="panel-budgets"] table');
+        await page.route(/\/(v1\/why|budgets)/, () => {});
+        await waitForElement(page, ".outdated >> text=data in this view, the cluster's status");
+        await show(page, "Cluster");
+        await waitForElement(page, '.why[data-condition="unknown"] >> text=Out of date');
+        await page.unrouteAll();
+        await waitForElements(page, '.outdated, .why[data-condition="unknown"]', 0);
       }),
     ),
   TEST_MS_MAX,

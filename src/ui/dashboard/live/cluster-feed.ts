@@ -17,6 +17,7 @@ import { type NodeView, nodeView } from "../view/node-view";
 import { mergeTransitions } from "../view/transitions";
 import { attempt, createPageClient, isUnreachable } from "./clients";
 import { nowMs } from "./clock";
+import { isOverdue } from "./freshness";
 import type { SharedStreams } from "./live-streams";
 import { NodeFeed } from "./node-feed";
 import { storeToken, token } from "./session";
@@ -27,7 +28,8 @@ import { storeToken, token } from "./session";
  */
 export const FRESH_MS_MAX = 1_400;
 const POLL_MS = 1_000;
-const POLL_TIMEOUT_MS = 1_500;
+/** After this time, a poll of a node that is no longer the gateway does not delay the next one. */
+const POLL_WAIT_MS_MAX = 1_500;
 /** Delay before reconnecting. It gives the other nodes time to detect the failure too. */
 const RETRY_MS = 3_000;
 /**
@@ -49,6 +51,9 @@ export class ClusterFeed {
   readonly feeds = signal<readonly NodeFeed[]>([]);
   readonly status = signal<StatusAnswer | null>(null);
   readonly why = signal<WhyAnswer | null>(null);
+  /** When the status and the diagnosis last arrived, by the page's monotonic clock. */
+  readonly polledAtMs = signal<number | null>(null);
+  readonly isOutdated = computed(() => isOverdue(this.polledAtMs.value));
   /** The node that served this page, or null before its first response. */
   readonly homeId = signal<number | null>(null);
   /** The origin that requests go to; empty for the page's own. */
@@ -101,6 +106,10 @@ export class ClusterFeed {
 
   private readonly members: ReadonlySet<string>;
   private poll: ReturnType<typeof setTimeout> | undefined;
+  /** The latest poll, while it is in progress. */
+  private pending: { readonly origin: string; readonly startMs: number } | null = null;
+  /** When the poll whose result is shown was started. */
+  private shownStartMs = 0;
   private isRunning = false;
   private stopWatching: () => void = () => {};
 
@@ -119,6 +128,7 @@ export class ClusterFeed {
     // A closed stream reveals a failed node sooner than the next poll does.
     this.stopWatching = effect(() => {
       this.selectGateway(false);
+      untracked(() => this.replaceHangingPoll());
       // A paused node keeps its connections open, so also check the age of its last frame.
       for (const feed of this.feeds.value) if (!this.isFresh(feed)) feed.recordOutage();
     });
@@ -129,6 +139,7 @@ export class ClusterFeed {
     this.isRunning = false;
     this.stopWatching();
     clearTimeout(this.poll);
+    this.pending = null;
     for (const feed of this.feeds.peek()) feed.close();
   }
 
@@ -142,6 +153,7 @@ export class ClusterFeed {
         .peek()
         .map(({ id, origin }) => new NodeFeed(id, origin, this.streams));
       this.why.value = null;
+      this.polledAtMs.value = null;
       this.rights.value = null;
     });
     this.start();
@@ -167,29 +179,34 @@ export class ClusterFeed {
     return this.members.has(address) || address === location.host;
   }
 
+  private replaceHangingPoll(): void {
+    if (this.pending === null || this.pending.origin === this.gateway.peek()) return;
+    if (performance.now() - this.pending.startMs > POLL_WAIT_MS_MAX) void this.pollGateway();
+  }
+
   private async pollGateway(): Promise<void> {
     const origin = this.gateway.peek();
     const polledAs = token.peek();
+    const poll = { origin, startMs: performance.now() };
+    this.pending = poll;
+    clearTimeout(this.poll);
     let nodeId: number | null = null;
     const onNode = (id: number) => {
       nodeId = id;
     };
-    const client = createPageClient([origin], {
-      token: polledAs,
-      timeoutMs: POLL_TIMEOUT_MS,
-      onNode,
-    });
+    const client = createPageClient([origin], { token: polledAs, onNode });
     const [status, why, access] = await Promise.all([
       attempt(client.status()),
       attempt(client.inspection.why()),
       attempt(client.accounts.own()),
     ]);
-    if (!this.isRunning || token.peek() !== polledAs) return;
+    if (!this.isRunning || token.peek() !== polledAs || poll.startMs < this.shownStartMs) return;
     this.isSignedOut.value = isClientError(status, "unauthenticated");
     // Polling resumes when the user signs in.
     if (this.isSignedOut.peek()) return this.stop();
     if (!isClientError(status)) {
       if (this.homeId.peek() === null && redirectIfNeeded(status, nodeId)) return;
+      this.shownStartMs = poll.startMs;
       batch(() => {
         if (origin === "") this.homeId.value = nodeId ?? this.homeId.peek();
         this.status.value = status;
@@ -198,14 +215,16 @@ export class ClusterFeed {
         this.isUnreachable.value = false;
         this.updateFeeds(status);
       });
-    } else this.retryAll();
-    // Hiding and showing the tab quickly can leave two polls in progress.
-    clearTimeout(this.poll);
+    }
+    if (poll !== this.pending) return;
+    this.pending = null;
+    if (isClientError(status)) this.retryAll();
     this.poll = setTimeout(() => void this.pollGateway(), POLL_MS);
   }
 
   private updateDiagnosis(why: WhyAnswer | ClientError): void {
     if (isClientError(why) && isUnreachable(why)) return;
+    this.polledAtMs.value = performance.now();
     this.mayInspect.value = !isClientError(why, "forbidden");
     this.why.value = isClientError(why) ? null : why;
   }

@@ -42,6 +42,10 @@ export class NodeFeed {
   readonly outages = signal<readonly Outage[]>([]);
   /** When the last frame arrived, by the page's monotonic clock. */
   readonly lastFrameAtMs = signal(Number.NEGATIVE_INFINITY);
+  /** When the machines were last loaded. */
+  readonly inspectedAtMs = signal<number | null>(null);
+  /** Since when the node has had transitions that the page lacks; null if it lacks none. */
+  readonly behindSinceMs = signal<number | null>(null);
   /** When the page last tried to connect, and when it last lost the connection. */
   triedAtMs = Number.NEGATIVE_INFINITY;
   lostAtMs = Number.NEGATIVE_INFINITY;
@@ -103,6 +107,7 @@ export class NodeFeed {
     const { first_seq: first, last_seq: last } = found;
     batch(() => {
       this.inspection.value = found;
+      this.inspectedAtMs.value = performance.now();
       if (this.nextSeq > 1 && this.nextSeq >= first && this.nextSeq <= last + 1) return;
       // The node's history was reset, or no longer contains the next transition.
       this.transitions.value = [];
@@ -115,6 +120,7 @@ export class NodeFeed {
   private async catchUp(lastSeq: number): Promise<void> {
     if (this.isCatchingUp || lastSeq < this.nextSeq) return;
     this.isCatchingUp = true;
+    this.behindSinceMs.value ??= performance.now();
     const { inspection } = this.client(INSPECT_TIMEOUT_MS);
     const page = inspection.transitions({ from: this.nextSeq, limit: TRANSITIONS_PER_PAGE });
     const found = await attempt(page);
@@ -122,6 +128,7 @@ export class NodeFeed {
       const transitions = [...this.transitions.peek(), ...found.items];
       this.transitions.value = transitions.slice(-TRANSITIONS_KEPT_MAX);
       this.nextSeq = found.next_from;
+      this.behindSinceMs.value = null;
     }
     await this.inspect();
     this.isCatchingUp = false;
@@ -141,6 +148,7 @@ export class NodeFeed {
     batch(() => {
       this.connection.value = "lost";
       this.flows.value = [];
+      this.behindSinceMs.value = null;
       this.recordOutage();
     });
     this.stopListening();

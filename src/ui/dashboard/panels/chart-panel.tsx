@@ -1,6 +1,7 @@
 /** The live state machines of a node. */
 
 import { useEffect } from "preact/hooks";
+import { useFreshness } from "../live/freshness";
 import { nodeName } from "../live/node-names";
 import { usePage } from "./page-context";
 import { Statecharts } from "./statecharts";
@@ -13,9 +14,11 @@ export function ChartPanel() {
   const node = shownNode.value;
   const feed = shownFeed.value;
   useEffect(() => {
+    void feed?.inspect();
     const timer = setInterval(() => void feed?.inspect(), REFRESH_MS);
     return () => clearInterval(timer);
   }, [feed]);
+  useFreshness("the statecharts", feed?.inspectedAtMs.value ?? null);
   const machines = feed?.inspection.value?.machines ?? [];
   return (
     <Statecharts

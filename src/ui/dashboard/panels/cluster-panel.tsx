@@ -16,7 +16,7 @@ import { Panel } from "./panel";
 
 export function ClusterPanel() {
   const { chosenNode, cluster, shownNode, sides } = usePage();
-  const quorum = cluster.status.value?.quorum;
+  const quorum = cluster.isOutdated.value ? undefined : cluster.status.value?.quorum;
   const note = cluster.isUnreachable.value
     ? "no node responds"
     : sides.value.length > 0

@@ -1,5 +1,6 @@
 /** Throughput and latency of the cluster, now and in the last hour. */
 import { useSignal } from "@preact/signals";
+import { useFreshness } from "../live/freshness";
 import { formatCount, formatDuration, formatRate } from "../view/formats";
 import { HISTORY_MS } from "../view/load-history";
 import { Choice } from "./choice";
@@ -15,9 +16,11 @@ const RANGES = [
 const SHOWN_MS_MIN = 60_000;
 
 export function LoadPanel() {
-  const { load, plottedLoad } = usePage();
+  const { cluster, load, plottedLoad } = usePage();
   const rangeMs = useSignal(HISTORY_MS);
   const now = load.value.loads.at(-1);
+  const lastFrameAtMs = Math.max(...cluster.feeds.value.map((feed) => feed.lastFrameAtMs.value));
+  useFreshness("the load", now === undefined ? null : lastFrameAtMs);
   const columns = plottedLoad.value;
   const toMs = (columns.times.at(-1) ?? Date.now() / 1_000) * 1_000;
   const knownMs = toMs - (columns.times[0] ?? Number.POSITIVE_INFINITY) * 1_000;

@@ -91,6 +91,12 @@ function Bar({ bar, behind, node }: BarProps) {
             <Fact title="committed" value={log.commitIndex} />
             <Fact title="last" value={log.lastIndex} />
             {behind !== null && behind > 0 && <Fact title="behind" value={behind} />}
+            {connectivity === "lost" && (
+              <div>
+                <dt>no response:</dt>
+                <dd>last known values</dd>
+              </div>
+            )}
           </dl>
         </>
       )}

@@ -2,9 +2,10 @@
 
 import { useSignal } from "@preact/signals";
 import { useEffect } from "preact/hooks";
+import { outdated, useFreshness } from "../live/freshness";
 import { nodeName } from "../live/node-names";
 import { token } from "../live/session";
-import { truncate } from "../view/formats";
+import { formatDuration, truncate } from "../view/formats";
 import { VIEWS } from "../view/route";
 import { headline, withoutAges } from "../view/sentences";
 import { AccountsPanel } from "./accounts-panel";
@@ -92,7 +93,8 @@ function Masthead() {
   const { cluster, leader, route } = usePage();
   const status = cluster.status.value;
   const currentLeader = leader.value;
-  const isKnown = status !== null && !cluster.isSignedOut.value && !cluster.isUnreachable.value;
+  const isCurrent = !cluster.isUnreachable.value && !cluster.isOutdated.value;
+  const isKnown = status !== null && !cluster.isSignedOut.value && isCurrent;
   useEffect(() => {
     const state = currentLeader === null ? "No leader" : `Node ${nodeName(currentLeader.id)} leads`;
     document.title = isKnown ? `${state} · Balsa` : "Balsa";
@@ -124,7 +126,24 @@ function Masthead() {
         )}
         <ThemeSelector />
       </div>
+      {!cluster.isSignedOut.value && <OutdatedData />}
     </header>
+  );
+}
+
+/** Names the data that is out of date. As part of the header, it stays in view. */
+function OutdatedData() {
+  useFreshness("the cluster's status", usePage().cluster.polledAtMs.value);
+  const { subjects, waitedMs = 0 } = outdated.value ?? {};
+  return (
+    <div role="status">
+      {subjects && (
+        <p class="outdated">
+          <strong>Out of date:</strong> {subjects.join(", ")}.{" "}
+          <span aria-hidden="true">No update has arrived for {formatDuration(waitedMs)}.</span>
+        </p>
+      )}
+    </div>
   );
 }
 
@@ -139,7 +158,8 @@ function Notices() {
   );
   const hasFailedOver = home !== null && gateway !== null && gateway !== home && !isHomeUp;
   const joined = newMembers.value.map(({ id }) => nodeName(id));
-  const { condition, says } = headline(cluster.why.value, !isUnreachable.value);
+  const why = cluster.isOutdated.value ? null : cluster.why.value;
+  const { condition, says } = headline(why, !isUnreachable.value);
   return (
     <div class="notices" role="status" aria-live="assertive">
       {hasFailedOver && !isUnreachable.value && (
@@ -176,6 +196,7 @@ function Diagnosis() {
     !cluster.isUnreachable.value,
     cluster.nodes.value,
     sides.value,
+    cluster.isOutdated.value,
   );
   return (
     <section class="why" data-condition={condition} aria-label="Diagnosis">

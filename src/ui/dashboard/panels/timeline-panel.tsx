@@ -1,6 +1,7 @@
 /** The live timeline of the last minutes. */
 import { useSignal } from "@preact/signals";
 import { wallMs } from "../live/clock";
+import { useFreshness } from "../live/freshness";
 import { axisTicks, roleSpans } from "../view/transitions";
 import { Choice } from "./choice";
 import { usePage } from "./page-context";
@@ -15,6 +16,8 @@ const RANGES = [
 export function TimelinePanel() {
   const { cluster } = usePage();
   const rangeMs = useSignal<number>(120_000);
+  const behindSince = cluster.feeds.value.flatMap((feed) => feed.behindSinceMs.value ?? []);
+  useFreshness("the timeline", behindSince.length > 0 ? Math.min(...behindSince) : null);
   const shown = { fromMs: wallMs.value - rangeMs.value, toMs: wallMs.value };
   const lanes = cluster.nodes.value.map(({ id }) => {
     const feed = cluster.feedOf(id);

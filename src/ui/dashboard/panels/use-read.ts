@@ -3,6 +3,7 @@ import { useSignal } from "@preact/signals";
 import { useEffect, useRef } from "preact/hooks";
 import { isClientError } from "../../../client/index";
 import { attempt, isUnreachable } from "../live/clients";
+import { useFreshness } from "../live/freshness";
 import { useIsTabShown } from "./use-is-visible";
 
 const RETRY_MS = 1_000;
@@ -30,6 +31,9 @@ export function useRead<Body>(
   const reading = useSignal<ReadState<Body>>({ body: undefined, failure: null });
   const isShown = useIsTabShown();
   const finished = useSignal(0);
+  const waitingSinceMs = useSignal<number | null>(null);
+  const isDisplayed = query !== null && reading.value.body !== undefined;
+  useFreshness("data in this view", isDisplayed ? waitingSinceMs.value : null);
   const { current: last } = useRef({ query, version: Number.NaN, dueMs: 0, isRunning: false });
   useEffect(() => {
     const isNew = last.query !== query;
@@ -38,12 +42,15 @@ export function useRead<Body>(
     const run = async () => {
       Object.assign(last, { query, version, isRunning: true });
       const startMs = performance.now();
+      waitingSinceMs.value ??= startMs;
       const result = await attempt(read());
       const delayMs = Math.min(DELAY_MS_MAX, DELAY_FACTOR * (performance.now() - startMs));
       last.isRunning = false;
       last.dueMs = performance.now() + (result instanceof Error ? RETRY_MS : delayMs);
-      if (!(result instanceof Error)) reading.value = { body: result, failure: null };
-      else {
+      if (!(result instanceof Error)) {
+        reading.value = { body: result, failure: null };
+        waitingSinceMs.value = null;
+      } else {
         last.version = Number.NaN;
         const failure =
           isClientError(result) && isUnreachable(result) ? "no node responds" : result.message;

@@ -15,6 +15,7 @@ export function headline(
   isReachable: boolean,
   nodes: readonly NodeView[] = [],
   sides: readonly Side[] = [],
+  isOutdated = false,
 ) {
   if (!isReachable) return { condition: "down", says: NO_RESPONSE };
   if (why === null) return { condition: "unknown", says: "Connecting…" };
@@ -22,6 +23,7 @@ export function headline(
   const election = why.leader.ok ? describeElection(nodes, why.leader.id) : null;
   if (election !== null) return election;
   const says = sentence(why.summary, why.name ?? why.node);
+  if (isOutdated) return { condition: "unknown", says: `Out of date: ${says}` };
   if (why.ok) return { condition: "well", says };
   return why.leader.ok && why.writes.ok
     ? { condition: "degraded", says: `Reads and writes work. ${says}` }

@@ -33,6 +33,13 @@ const why = (summary: string, hasLeader: boolean, leader = 1): WhyAnswer => ({
   last_election: null,
 });
 
+test("an outdated headline says so, and claims no condition", () => {
+  expect(headline(why("no leader", false), true, [], [], true)).toEqual({
+    condition: "unknown",
+    says: "Out of date: No leader",
+  });
+});
+
 test("the headline distinguishes a degraded cluster from one that is down", () => {
   expect(headline(why("node 3 unreachable", true), true)).toEqual({
     condition: "degraded",
