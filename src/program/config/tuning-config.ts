@@ -29,7 +29,7 @@ export const TUNING_FLAGS: readonly Flag[] = [
     "election-timeout",
     "500ms",
     "start an election after one to two times this long without a leader",
-    "The range is 30 ms to 10 minutes. The timeout grows up to 8 times while elections fail. " +
+    "The range is 30 ms to 10 minutes. The timeout grows while elections fail. " +
       "If the leader's process exits, the followers do not wait for it.",
   ),
   flag(
