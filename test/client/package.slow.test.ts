@@ -60,6 +60,7 @@ describe("the client bundle", () => {
         "src/base/certificates.ts",
         "src/base/crc32.ts",
         "src/base/deferred.ts",
+        "src/base/proxy.ts",
         "src/base/web-globals.ts",
         "src/model/errors.ts",
         "src/base/json/parts.ts",
