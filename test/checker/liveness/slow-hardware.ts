@@ -106,11 +106,21 @@ export function demandService(run: Run, nodes: Core, bytes: number, progressMs: 
   cluster.violate(PROGRESS, `after ${boundMs} ms: ${[...waiting.values()].join("; ")}`);
 }
 
+const usedLabels = new WeakMap<Run, Map<string, number>>();
+
+/** A node that resumes after a pause reads several requests at the same moment. */
+function makeUnique(run: Run, label: string): string {
+  const counts = usedLabels.get(run) ?? new Map<string, number>();
+  const count = counts.get(label) ?? 0;
+  usedLabels.set(run, counts.set(label, count + 1));
+  return count === 0 ? label : `${label}-${count}`;
+}
+
 /** A set of a unique value, or a delete if `bytes` is 0 or does not fit the quota. */
 export function writeOf(run: Run, { host }: SimulatedNode, bytes: number) {
   const target = { key: textToKey("slow"), condition: null, idempotencyKey: null };
   if (bytes === 0 || isQuotaFull(run, bytes, 1)) return toCommand({ op: "delete", ...target });
-  const text = `slow-${host}-${run.cluster.clock.nowMs}`.padEnd(bytes, ".");
+  const text = makeUnique(run, `slow-${host}-${run.cluster.clock.nowMs}`).padEnd(bytes, ".");
   return toCommand({ op: "set", ...target, value: { kind: "text", text } });
 }
 
