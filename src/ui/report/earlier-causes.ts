@@ -1,6 +1,6 @@
 /**
  * Derives causes from the sentences that releases up to 0.4.0 recorded. No other code matches a
- * sentence. Those sentences cannot change, so this file is never extended.
+ * sentence. Those sentences cannot change, and the causes of later releases are never derived.
  */
 import type { Transition } from "../../client/index";
 import type { TransitionCause } from "../../model/causes";
@@ -121,6 +121,7 @@ const RULES: Readonly<Record<string, readonly Rule[]>> = {
       }),
     ],
   ],
+  recovery: [[/^start (\d+)/, ([start]) => ({ kind: "started", start: Number(start) })]],
   member: [[/ replaces node (\d+) /, ([id]) => ({ kind: "replaced", node: Number(id) })]],
   commits: [[/, (\d+) ms /, ([ms]) => ({ kind: "resumed", ms: Number(ms) })]],
   process: [[/ stalled for (\d+) ms/, ([ms]) => ({ kind: "paused", ms: Number(ms) })]],

@@ -1,5 +1,6 @@
 /** Divides a node's transitions into the runs of its process. */
 import type { Transition } from "../../client/index";
+import { causeOf, isFromEarlierRelease } from "./causes";
 
 /** The transitions from one start of a node to the next, oldest first. */
 export type Run = readonly [Transition, ...Transition[]];
@@ -22,6 +23,24 @@ export function splitRuns(transitions: readonly Transition[]): readonly Run[] {
   }
   return runs;
 }
+
+/**
+ * Whether no record is missing between two runs. An earlier release skips the runs of a later one
+ * and reuses their sequence numbers, so after a rollback only the number of the start jumps.
+ */
+export function isContinuous(run: Run, [next]: Run): boolean {
+  const [before, after] = [run[0], next].map((first) => causeOf(first, "started")?.start);
+  if (!isStart(next) || run.at(-1)?.seq !== next.seq - 1) return false;
+  return before === undefined ? !isFromEarlierRelease(next) : after === before + 1;
+}
+
+/** Returns the periods between two runs of which records are missing. */
+export const findGaps = (runs: readonly Run[]): readonly { fromMs: number; toMs: number }[] =>
+  runs.flatMap((next, at) => {
+    const run = runs[at - 1];
+    if (run === undefined || isContinuous(run, next)) return [];
+    return [{ fromMs: (run.at(-1) ?? run[0]).wall_ms, toMs: next[0].wall_ms }];
+  });
 
 /** Returns the peer of a machine such as `link/2`. */
 export const peerOf = ({ machine }: Transition): number => Number(machine.split("/")[1]);

@@ -101,6 +101,7 @@ const SENTENCES = [
       "the data uses 3.5 MiB of 4 MiB",
     { kind: "quota", code: "rejecting", bytes: 3.5 * MIB, quota: 4 * MIB },
   ],
+  ["recovery", "start 3, after a clean stop: found 2 log entries", { kind: "started", start: 3 }],
   ["constructor", "node 2 is the leader of term 7", null],
 ] as const;
 

@@ -60,6 +60,16 @@ test("does not blame a node for a link that its peer closed to shut down", () =>
   expect(bands(historyOf([], false, peer))).toEqual(["0 no records"]);
 });
 
+test("shows the runs that an earlier release has skipped as a gap", () => {
+  const own = journal(
+    1,
+    ...started(0, "leader.serving"),
+    [30, "recovery", "recovered", null],
+    ...started(50, "follower.awaiting"),
+  ).map((one) => ({ ...one, reason: `start ${one.wall_ms === 0 ? 1 : 3}` }));
+  expect(bands(historyOf(own, true))).toEqual(["0 leader", "30 no records", "50 follower"]);
+});
+
 test("shows a stop and a pause, and no state of an earlier run", () => {
   const own = journal(
     1,
@@ -67,7 +77,7 @@ test("shows a stop and a pause, and no state of an earlier run", () => {
     [5, "replicator/2", null, "probe"],
     [30, "recovery", "recovered", null],
     ...started(50, "follower.awaiting"),
-  );
+  ).map((one) => ({ ...one, reason: `start ${one.wall_ms === 0 ? 1 : 2}` }));
   const pause = { machine: "process", event: "paused", cause: { kind: "paused", ms: 10 } };
   const history = historyOf([...own, transition(1, 7, 80, pause)], true);
   expect(bands(history)).toEqual([

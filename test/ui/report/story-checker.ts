@@ -65,9 +65,6 @@ function findInjections(incident: Incident, { injections }: Truth) {
   );
 }
 
-/** Whether it says that nodes without records may have kept a quorum. */
-const isQualified = ({ text }: Incident): boolean => text.includes("kept a quorum");
-
 const ABSENT: readonly FaultKind[] = ["killed", "shutdown", "exited", "silent", "frozen"];
 
 function checkDetails(incident: Incident, found: readonly Injection[]): readonly string[] {
@@ -87,7 +84,7 @@ function checkDetails(incident: Incident, found: readonly Injection[]): readonly
 }
 
 function checkCauses(story: Story, truth: Truth): readonly string[] {
-  const named = story.incidents.filter(({ kind }) => kind !== "unexplained");
+  const named = story.incidents.filter(({ kind }) => kind !== "unexplained" && kind !== "gap");
   return named.flatMap((incident, at) => {
     const found = findInjections(incident, truth);
     const { from_bounds, nodes, outages, title } = incident;
@@ -98,7 +95,7 @@ function checkCauses(story: Story, truth: Truth): readonly string[] {
     if (title.includes("the leader") || title.includes("The leader")) {
       if (!found[0].leaders.includes(nodes[0])) problems.push(`not the leader: ${title}`);
     }
-    for (const outage of isQualified(incident) ? [] : outages) {
+    for (const outage of outages) {
       const isActive = ({ from, kinds, nodes: victims, toMs }: Injection) =>
         kinds.includes(incident.kind) &&
         victims.some((id) => nodes.includes(id)) &&
@@ -123,10 +120,7 @@ function checkOutages(story: Story, truth: Truth): readonly string[] {
     .flatMap((each) => each.outages)
     .sort((a, b) => a.from_ms - b.from_ms);
   const endOf = ({ to_bounds }: Outage): Bounds => to_bounds ?? [recordedUntilMs, Infinity];
-  const claimed = story.incidents
-    .filter((each) => !isQualified(each))
-    .flatMap((each) => each.outages)
-    .filter(({ scope }) => scope === "all");
+  const claimed = outages.filter(({ scope }) => scope === "all");
   const invented = claimed.filter((outage) => {
     const certain = [outage.from_bounds[1] + WRITER_ERROR_MS, endOf(outage)[0] - WRITER_ERROR_MS];
     return acknowledgedMs.some((atMs) => atMs > certain[0] && atMs < certain[1]);

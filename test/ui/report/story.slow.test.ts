@@ -76,8 +76,9 @@ test("does not claim an outage of the cluster from the records of a minority", (
   sim.isolate(leader);
   cluster.write(4_400);
   const story = writeStory(cluster.collect({ unreachable: sim.others(leader) }));
-  expect(story.sentences[0]).toContain("may have kept a quorum");
-  expectOutageInBounds(story, cluster);
+  expect(story.incidents.flatMap(({ outages }) => outages)).toEqual([]);
+  expect(story.sentences[0]).toContain("an outage of writes may be missing");
+  expect(story.sentences.join()).toContain("do not show whether writes were available");
 });
 
 test("counts the writes through a node that was cut off until it had reconnected", () => {
@@ -102,7 +103,7 @@ test("counts the writes through a node that was cut off until it had reconnected
   const nodes = data.nodes.map((node) => (node.id === leader.id ? { ...node, load } : node));
   const { caveats, sentences } = writeStory({ ...data, nodes });
   expect(sentences[0]).toMatch(
-    new RegExp(`Writes through node ${leader.id} waited or failed for about [34]`),
+    new RegExp(`Node ${leader.id} had no leader and could not serve writes for about [34]`),
   );
   expect(sentences[1]).toMatch(
     /Of the 30 writes .* 7 failed \(no_leader\), and the slowest took 4 s/,
@@ -259,10 +260,10 @@ test("does not date a kill by the freeze before it", () => {
   cluster.sim.kill(follower);
   cluster.write(1_200);
   const [{ text }] = writeStory(cluster.collect()).incidents;
-  expect(text).toMatch(/stopped working .*, and was killed, crashed or lost power then or later/);
+  expect(text).toMatch(/stopped responding .*, and was killed, .* then or later/);
 });
 
-test("counts a stall before the first sample as part of the start", () => {
+test("shows a stall before the first sample apart from the start", () => {
   const cluster = new RecordedCluster();
   const { sim } = cluster;
   const [follower] = sim.others(sim.leader());
@@ -276,7 +277,8 @@ test("counts a stall before the first sample as part of the start", () => {
   sim.resume(follower);
   cluster.write(1_000);
   expect(writeStory(cluster.collect()).incidents).toMatchObject([
-    { kind: "killed", to_ms: Math.round(resumedMs) },
+    { kind: "killed" },
+    { kind: "frozen", to_ms: Math.round(resumedMs) },
   ]);
 });
 

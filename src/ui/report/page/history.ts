@@ -13,7 +13,7 @@ import {
 import { causeOf } from "../causes";
 import type { NodeRecords } from "../data";
 import { findNames } from "../names";
-import { isExit, isStart, type Run, splitRuns } from "../runs";
+import { findGaps, isExit, isStart, type Run, splitRuns } from "../runs";
 
 type Machine = InspectAnswer["machines"][number];
 
@@ -108,6 +108,7 @@ export function nodeHistory(
   const replacements = all.filter((one) => replacedId(one) !== undefined);
   const joinedMs = replacements.find(({ machine }) => machine === `member/${id}`)?.wall_ms;
   const replacedMs = replacements.find((one) => replacedId(one) === id)?.wall_ms;
+  const runs = splitRuns(transitions);
   // Each layer covers those before it.
   const layers = [
     ...as("unknown", "no records")(window),
@@ -118,10 +119,11 @@ export function nodeHistory(
     ...pauses.flatMap(as("lost", "paused")),
     ...crashes.flatMap(as("lost", "down")),
     ...stops.flatMap(as("lost", "stopped")),
+    ...findGaps(runs).flatMap(as("unknown", "no records")),
     ...as("unknown", REMOVED)({ fromMs: removedMs(id, all) ?? window.toMs, toMs: window.toMs }),
     ...as("unknown", REPLACED)({ fromMs: replacedMs ?? window.toMs, toMs: window.toMs }),
   ];
-  return { records, runs: splitRuns(transitions), spans: layers.reduce(cover, []) };
+  return { records, runs, spans: layers.reduce(cover, []) };
 }
 
 /** The periods in which another node followed this one, with one span for those that overlap. */

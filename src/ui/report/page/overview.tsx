@@ -100,7 +100,7 @@ function describeLength({ from_ms, outages, to_ms }: Incident, all: readonly Inc
     const isDuringOutage = all
       .flatMap((each) => each.outages)
       .some((one) => one.from_ms < (to_ms ?? NEVER_MS) && from_ms < (one.to_ms ?? NEVER_MS));
-    const effect = isDuringOutage ? "overlaps an outage" : "no outage";
+    const effect = isDuringOutage ? "overlaps an outage" : "no recorded outage";
     if (to_ms === from_ms) return effect;
     const length = to_ms === null ? "no recorded end" : `lasted ${duration(to_ms - from_ms)}`;
     return `${length}, ${effect}`;

@@ -15,9 +15,9 @@ import {
   type Moment,
   NEVER_MS,
   nth,
-  onsetOf,
   overlaps,
   type Period,
+  subtract,
 } from "./moments";
 import type { Records, Run, Span } from "./records";
 
@@ -32,9 +32,9 @@ export interface Absence extends Period {
   readonly exit?: Transition;
   /** Why and when the node began to stop, if it recorded that. */
   readonly intent?: { readonly code: StopCode; readonly atMs: number };
-  /** Whether it ends with a recorded start. */
-  readonly hasRestarted?: boolean;
-  /** Whether `start` only shows when a killed process stopped working, and not when it ended. */
+  /** What the records show at `toMs`. After a `gap`, the node returned at an unknown time. */
+  readonly ending: "started" | "responded" | "resumed" | "gap";
+  /** Whether `start` only shows when the process stopped responding, and not when it ended. */
   readonly mayHaveHung?: boolean;
 }
 
@@ -49,6 +49,8 @@ export interface LostLink extends Period {
   readonly notListeningMs: number;
   /** The first handshake that one of the two nodes refused. */
   readonly refusal: Transition | null;
+  /** Whether it ends because the link opened, and not because the records of `node` end. */
+  readonly hasReopened: boolean;
 }
 
 /** The time that the system may need to close the sockets of a process, and a peer to notice. */
@@ -59,14 +61,26 @@ const SILENCE_MS_MAX = 3_000 + PING_INTERVAL_MS;
 /** Earlier releases record an exit when the shutdown begins, which takes at most this long. */
 const EARLY_EXIT_MS_MAX = 4_500;
 
-/** A pause is measured from the first periodic sample that it delayed. */
+/**
+ * A pause is measured from the first periodic sample that it delayed. A frozen process records
+ * nothing, so only the longest part without a record counts.
+ */
 const findPauses = (records: Records, node: number): readonly Absence[] =>
-  records.of(node, "process").flatMap((record) => {
-    const ms = causeOf(record, "paused")?.ms;
-    if (ms === undefined) return [];
-    const start = between(record.wall_ms - ms - STALL_SAMPLE_MS, record.wall_ms - ms);
-    return [{ node, kind: "frozen", start, fromMs: start.atMs, toMs: record.wall_ms }];
-  });
+  records.runs(node).flatMap(({ transitions }) =>
+    transitions.flatMap((record): Absence[] => {
+      const ms = causeOf(record, "paused")?.ms;
+      if (ms === undefined) return [];
+      const dueMs = record.wall_ms - ms;
+      const [silence] = subtract(
+        { fromMs: dueMs - STALL_SAMPLE_MS, toMs: record.wall_ms },
+        transitions.map(({ wall_ms }) => instant(wall_ms)),
+      ).toSorted((a, b) => b.toMs - b.fromMs - (a.toMs - a.fromMs));
+      if (silence === undefined || silence.toMs - silence.fromMs < STALL_SAMPLE_MS) return [];
+      const start = between(silence.fromMs, Math.max(silence.fromMs, dueMs));
+      const period = { fromMs: start.atMs, toMs: silence.toMs };
+      return [{ node, kind: "frozen", start, ...period, ending: "resumed" }];
+    }),
+  );
 
 const isDown = (state: string): boolean =>
   !["open", "stopping", "stopped", FLAPPING].includes(state);
@@ -76,7 +90,8 @@ export function findLostLinks(records: Records): readonly LostLink[] {
     const pauses = findPauses(records, node);
     const peers = [...new Set(records.of(node, "link").map(peerOf))];
     return peers.flatMap((peer) =>
-      records.spans(node, `link/${peer}`, isDown).map(({ first, fromMs: atMs, inside, toMs }) => {
+      records.spans(node, `link/${peer}`, isDown).map((span) => {
+        const { first, fromMs: atMs, inside, left, toMs } = span;
         const silentMs = causeOf(first, "silent")?.ms;
         const notListeningMs =
           inside.find((each) => causeOf(each, "not_listening"))?.wall_ms ?? NEVER_MS;
@@ -90,7 +105,8 @@ export function findLostLinks(records: Records): readonly LostLink[] {
           first.from === "open" && !pauses.some((each) => overlaps(each, noticing, CLOSE_MS_MAX));
         const start = isDated ? lost : around(atMs, atMs);
         const refusal = inside.find(({ to }) => to === "refused") ?? null;
-        return { node, peer, start, fromMs: start.atMs, toMs, isDated, notListeningMs, refusal };
+        const facts = { isDated, notListeningMs, refusal, hasReopened: left?.to === "open" };
+        return { node, peer, start, fromMs: start.atMs, toMs, ...facts };
       }),
     );
   });
@@ -98,11 +114,14 @@ export function findLostLinks(records: Records): readonly LostLink[] {
 
 export function findAbsences(records: Records, links: readonly LostLink[]): readonly Absence[] {
   const pauses = records.ids.flatMap((node) => findPauses(records, node));
+  const findOpen = (machine: string): readonly Span[] =>
+    records.ids.flatMap((id) => records.spans(id, machine, (to) => to === "open"));
   const ends = [...new Set([...records.ids, ...links.map(({ peer }) => peer)])].flatMap((node) => {
     const seen: Sightings = {
       pauses,
       lost: links.filter(({ peer }) => peer === node).sort((a, b) => a.fromMs - b.fromMs),
-      linked: records.ids.flatMap((id) => records.spans(id, `link/${node}`, (to) => to === "open")),
+      linked: findOpen(`link/${node}`),
+      accepted: findOpen(`acceptance/${node}`),
     };
     const runs = records.runs(node);
     const absences = runs.flatMap((run, at) => findEnd(node, run, runs[at + 1], seen) ?? []);
@@ -115,35 +134,35 @@ export function findAbsences(records: Records, links: readonly LostLink[]): read
     }
     return absences;
   });
-  // A pause that delays the first sample of a run is the rest of its start.
-  const delays = ({ node, start }: Absence, startedMs: number): boolean =>
-    records.runs(node).some((run) => run.start && run.fromMs === startedMs) &&
-    overlaps(onsetOf(start), instant(startedMs), CLOSE_MS_MAX);
-  const startOf = (end: Absence): Absence | undefined =>
-    pauses.find((pause) => pause.node === end.node && delays(pause, end.toMs));
-  const starts = ends.map(startOf);
-  return [
-    ...ends.map((end, at) => ({ ...end, toMs: starts[at]?.toMs ?? end.toMs })),
-    ...pauses.filter((pause) => !starts.includes(pause)),
-  ];
+  return [...ends, ...pauses];
 }
 
 /** What the peers of one node recorded about their links to it. */
 interface Sightings {
   readonly lost: readonly LostLink[];
   readonly linked: readonly Span[];
+  readonly accepted: readonly Span[];
   readonly pauses: readonly Absence[];
 }
 
-const relinkedMs = ({ linked }: Sightings, afterMs: number): number =>
-  Math.min(...linked.map(({ fromMs }) => fromMs).filter((atMs) => atMs >= afterMs));
+const relinkedMs = ({ accepted, linked }: Sightings, afterMs: number): number =>
+  Math.min(...[...linked, ...accepted].map(({ fromMs }) => fromMs).filter((ms) => ms >= afterMs));
+
+/** Returns when an absence ended. In a gap, it lasts only as long as a peer saw it. */
+function findReturn(run: Run, next: Run | undefined, seen: Sightings) {
+  if (next && run.isContinued) return { toMs: next.fromMs, ending: "started" } as const;
+  const toMs = relinkedMs(seen, run.toMs + CLOSE_MS_MAX);
+  const unseen = { fromMs: run.toMs + CLOSE_MS_MAX, toMs: Math.min(toMs, next?.fromMs ?? toMs) };
+  const gapMs = subtract(unseen, seen.lost)[0]?.fromMs ?? unseen.toMs;
+  return { toMs: next ? gapMs : toMs, ending: next && gapMs < toMs ? "gap" : "responded" } as const;
+}
 
 /** Returns the absence that follows a run, or null if the records do not show one. */
 function findEnd(node: number, run: Run, next: Run | undefined, seen: Sightings): Absence | null {
   const { exit, toMs: lastMs, transitions } = run;
-  // A gap in the records may hide anything.
-  if (lastMs === NEVER_MS || (exit === null && next?.start === null)) return null;
-  const toMs = next?.start ? next.fromMs : relinkedMs(seen, lastMs + PING_INTERVAL_MS);
+  // The record of the exit may be among those that are missing.
+  if (lastMs === NEVER_MS || (exit === null && next && !run.isContinued)) return null;
+  const { ending, toMs } = findReturn(run, next, seen);
   const lost = seen.lost.filter((link) => link.toMs > lastMs && link.start.earliestMs < toMs);
   const goneMs = Math.min(...lost.map((link) => link.notListeningMs).filter((ms) => ms > lastMs));
   const stopping = transitions.findLast((each) => causeOf(each, "stopping"));
@@ -154,7 +173,7 @@ function findEnd(node: number, run: Run, next: Run | undefined, seen: Sightings)
     start,
     fromMs: start.atMs,
     toMs,
-    hasRestarted: Boolean(next?.start),
+    ending,
     ...(stopping && code && { intent: { code, atMs: stopping.wall_ms } }),
     ...(exit && { exit }),
   });
@@ -198,7 +217,8 @@ function findUnrecorded(link: LostLink, runs: readonly Run[], seen: Sightings): 
   // A member that is about to start for the first time is not absent.
   if (earlier.length === 0 && toMs !== NEVER_MS) return null;
   const lost = seen.lost.filter((each) => each.fromMs >= fromMs && each.fromMs < toMs);
-  const hasExited = restart !== undefined || lost.some((each) => each.notListeningMs < toMs);
+  const goneMs = Math.min(restart?.fromMs ?? NEVER_MS, ...lost.map((one) => one.notListeningMs));
+  const hasExited = goneMs !== NEVER_MS && goneMs <= toMs;
   // A peer that ran and kept its link proves that the process was running.
   const watched = { fromMs, toMs: Math.min(toMs, fromMs + 2 * SILENCE_MS_MAX) };
   const isLinked = earlier.some(
@@ -215,5 +235,7 @@ function findUnrecorded(link: LostLink, runs: readonly Run[], seen: Sightings): 
   );
   const start = { ...link.start, earliestMs: heardMs };
   const kind = hasExited ? "exited" : "silent";
-  return { node, kind, start, fromMs, toMs, hasRestarted: restart !== undefined };
+  const mayHaveHung = hasExited && goneMs > start.latestMs + PING_INTERVAL_MS;
+  const ending = restart ? "started" : "responded";
+  return { node, kind, start, fromMs, toMs, ending, mayHaveHung };
 }

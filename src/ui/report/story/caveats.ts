@@ -2,7 +2,8 @@
 import { duration } from "../../../base/wording";
 import { FLAPPING } from "../../../model/conditions";
 import { isNotable, type NodeRecords } from "../data";
-import { formatTime } from "./moments";
+import { findGaps, splitRuns } from "../runs";
+import { formatTime, overlaps } from "./moments";
 import type { Membership, Records } from "./records";
 
 export function findCaveats(records: Records): readonly string[] {
@@ -31,7 +32,7 @@ function isMember(id: number, { memberships }: Records): boolean {
 }
 
 function aboutJournal(
-  { id, omissions, responded }: NodeRecords,
+  { id, omissions, responded, transitions }: NodeRecords,
   records: Records,
 ): readonly string[] {
   const [first] = records.runs(id);
@@ -56,12 +57,11 @@ function aboutJournal(
     ...(isTruncated
       ? [`the records of ${node} before ${formatTime(first.fromMs)} are missing`]
       : []),
-    ...records
-      .runs(id)
-      .flatMap(({ fromMs, start }, at) =>
-        at > 0 && start === null && fromMs > records.data.from_ms
-          ? [`the records of ${node} have a gap that ends at ${formatTime(fromMs)}`]
-          : [],
+    ...findGaps(splitRuns(transitions))
+      .filter((gap) => overlaps(gap, { fromMs: records.data.from_ms, toMs: records.data.to_ms }))
+      .map(
+        ({ fromMs, toMs }) =>
+          `the records of ${node} have a gap from ${formatTime(fromMs)} to ${formatTime(toMs)}`,
       ),
     ...(records
       .of(id, "link")

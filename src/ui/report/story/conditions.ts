@@ -4,7 +4,6 @@ import type { Transition } from "../../../client/index";
 import { FLAPPING, STALL_SAMPLE_MS } from "../../../model/conditions";
 import { causeOf } from "../causes";
 import type { Fault, FaultKind } from "./faults";
-import { quorumOf } from "./leaders";
 import {
   around,
   cover,
@@ -29,7 +28,7 @@ interface Condition extends Pick<Fault, "kind" | "caveat"> {
   readonly states: readonly string[];
   title(nodes: readonly number[], spans: readonly Span[]): string;
   /** Continues the first sentence. */
-  detail?(nodes: readonly number[], spans: readonly Span[]): string;
+  detail?(spans: readonly Span[]): string;
 }
 
 /** Returns one fault for the spans of all nodes that overlap. */
@@ -50,12 +49,16 @@ function findEpisodes(records: Records, condition: Condition): readonly Fault[] 
       condition.title(nodes, group),
       around(period.fromMs, STALL_SAMPLE_MS, STALL_SAMPLE_MS),
     ];
-    const count = groupOverlapping(group).length;
-    const since = `from ${formatTime(period.fromMs)}`;
+    const since = formatTime(period.fromMs);
+    const isEndRecorded = group.some(({ left, toMs }) => left !== null && toMs === period.toMs);
     // A node notices a recovery late, so the condition may have ended already.
-    const length = period.toMs === NEVER_MS ? "on, with no recorded end" : formatLength(period);
-    const time = count === 1 ? `${since} ${length}` : `${count} times ${since} on`;
-    const sentences = [`${title} ${time}${detail?.(nodes, group) ?? ""}`];
+    const time =
+      period.toMs === NEVER_MS
+        ? `${group.length > 1 ? "at times " : ""}from ${since} on, with no recorded end`
+        : group.length > 1
+          ? `at times between ${since} and ${formatTime(period.toMs)}`
+          : `from ${since} ${formatLength(period, isEndRecorded)}`;
+    const sentences = [`${title} ${time}${detail?.(group) ?? ""}`];
     return { kind, nodes, title, start, sentences, ...period, ...(caveat && { caveat }) };
   });
 }
@@ -84,16 +87,9 @@ export function findConditions(records: Records): readonly Fault[] {
       machine: "disk",
       states: ["slow", "stalled"],
       title: (nodes, spans) => disks(nodes, slowestSyncMs(spans) > 0 ? "slow" : "stalled"),
-      detail(nodes, spans) {
+      detail(spans) {
         const syncMs = slowestSyncMs(spans);
-        const voters = records.votersAt(cover(spans).fromMs);
-        const others = voters.filter((id) => !nodes.includes(id));
-        const effect =
-          others.length >= quorumOf(voters)
-            ? `${records.nodes(others)} had enough votes for a quorum`
-            : "every quorum included such a disk";
-        const syncs = syncMs > 0 ? `took about ${duration(syncMs)}` : "did not complete in time";
-        return `: syncs ${syncs}, and ${effect}`;
+        return `: syncs ${syncMs > 0 ? `took about ${duration(syncMs)}` : "did not complete in time"}`;
       },
     },
     {
@@ -119,7 +115,7 @@ export function findConditions(records: Records): readonly Fault[] {
 const REJECTIONS: Readonly<Record<string, readonly [FaultKind, string]>> = {
   quota_full: ["quota_full", "the memory quota was full"],
   disk_full: ["disk_full", "the cluster was short of disk space"],
-  alarm: ["alarm", "an operator raised an alarm"],
+  alarm: ["alarm", "an alarm was raised"],
 };
 
 /** Returns the condition under which a leader rejected writes, or null if it did not. */

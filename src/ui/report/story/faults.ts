@@ -25,6 +25,8 @@ export type FaultKind =
   | "damaged"
   | "membership"
   | "transfer"
+  /** The records do not show whether a leader kept working. */
+  | "gap"
   /** The records show an election or an outage, but no cause. */
   | "unexplained";
 

@@ -73,7 +73,7 @@ const DISK_NOTICE_MS_MAX = 2_000;
 
 /** Prefers what happened to the leader, and then what can have cost it its quorum. */
 function blame(records: Records, interruption: Interruption, faults: readonly Fault[]): Fault {
-  const { before, blocked, elected, fromMs, start, toMs } = interruption;
+  const { before, blocked, elected, fromMs, outages, start, toMs } = interruption;
   const { leader, resigned } = before;
   /** Returns the matching fault that was in progress at the start, and began closest to it. */
   const nearest = (kinds: readonly FaultKind[], slackMs: number, matches = (_: Fault) => true) =>
@@ -105,10 +105,10 @@ function blame(records: Records, interruption: Interruption, faults: readonly Fa
   if (blocked === null && isPlanned) {
     const code = resignation?.kind === "transferring" ? resignation.code : null;
     const name = records.nodes([leader]);
+    const verb = `${wasChosen ? "transferred" : "began to transfer"} leadership`;
     if (code === "priority")
-      return own("transfer", `${name} transferred leadership to a node with a higher priority`);
-    if (code === "disk_hung")
-      return own("transfer", `${name}, whose disk hung, transferred leadership`);
+      return own("transfer", `${name} ${verb} to a node with a higher priority`);
+    if (code === "disk_hung") return own("transfer", `${name}, whose disk hung, ${verb}`);
     const isFull = code === "disk_full";
     const kinds: readonly FaultKind[] = isFull ? ["disk_full"] : ["shutdown", "exited"];
     return (
@@ -116,7 +116,7 @@ function blame(records: Records, interruption: Interruption, faults: readonly Fa
       nearest(kinds, HANDOVER_MS_MAX, (each) => hitsLeader(each) && each.toMs > fromMs) ??
       (isFull
         ? own("disk_full", `the disk of ${name} was full`)
-        : own("transfer", `${name} transferred leadership`))
+        : own("transfer", `${name} ${verb}`))
     );
   }
   const isStall = blocked !== null || resignation !== null;
@@ -126,13 +126,13 @@ function blame(records: Records, interruption: Interruption, faults: readonly Fa
     nearest(["cut_off"], CLOSE_MS_MAX, hitsLeader) ??
     nearest([...ABSENT, "cut_off"], STALL_SAMPLE_MS, beganThen) ??
     (isStall ? nearest(["slow_disk"], DISK_NOTICE_MS_MAX) : undefined);
+  if (cause !== undefined) return cause;
+  if (outages.length === 0) return { ...own("gap", "the records have a gap"), sentences: [] };
   const symptom = blocked
     ? "writes stalled"
     : `the leader, ${records.nodes([leader])}, stopped committing`;
-  return (
-    cause ?? {
-      ...own("unexplained", `${symptom} for an unknown reason`),
-      caveat: "a network fault or a pause of a second or two leaves no trace but its effect",
-    }
-  );
+  return {
+    ...own("unexplained", `${symptom} for an unknown reason`),
+    caveat: "a network fault or a pause of a second or two leaves no trace but its effect",
+  };
 }

@@ -15,8 +15,9 @@ import {
   nth,
   overlaps,
   type Period,
+  VAGUE_MS_MIN,
 } from "./moments";
-import type { Records, Span } from "./records";
+import { quorumOf, type Records, type Span } from "./records";
 
 /** The period in which one leader could commit writes. */
 export interface Tenure extends Period {
@@ -39,8 +40,6 @@ const FIRST_COMMIT_MS = 100;
 /** A leader can stop working this long before its peers notice, while its memory is freed. */
 const UNNOTICED_MS_MAX = 1_000;
 
-export const quorumOf = (voters: readonly number[]): number => Math.floor(voters.length / 2) + 1;
-
 /** Returns the tenures by ascending term. A leader that is known not to have committed has none. */
 export function findTenures(records: Records, absences: readonly Absence[]): readonly Tenure[] {
   const led = records.ids.flatMap((id) => records.spans(id, "raft", (to) => /^leader/.test(to)));
@@ -62,17 +61,19 @@ export function findTenures(records: Records, absences: readonly Absence[]): rea
     if (leader === undefined || began === null) continue;
     const exits = absences
       .filter(({ kind, node, toMs }) => node === leader && toMs > began.atMs && kind !== "frozen")
+      .filter(({ start }) => start.latestMs >= began.earliestMs)
       // A leader that was only silent can continue its term.
       .filter(
         ({ kind, toMs }) => kind !== "silent" || !followers.some((one) => continues(one, toMs)),
       )
       .map((absence) => absence.start);
     const resigned = own ? resignation(own) : null;
-    const lostQuorum = lostFollowers(records, absences, followers, { leader, start: began });
+    const lostQuorum = lostFollowers(records, absences, followers, { leader, start: began }, own);
     // The record of its resignation may be lost.
     const deposed = records.of(leader, "process").find((each) => each.term > term);
     const nextMs = Math.min(tenures[0]?.start.latestMs ?? NEVER_MS, deposed?.wall_ms ?? NEVER_MS);
-    const noticed = lastCommit({ resigned, lostQuorum, exit: nth(exits, 1), nextMs });
+    const ledMs = own?.toMs ?? Math.max(...followers.map(({ toMs }) => toMs));
+    const noticed = lastCommit({ resigned, lostQuorum, exit: nth(exits, 1), ledMs, nextMs });
     const isEarlier = !resigned && noticed.atMs - lastCommitMs < UNNOTICED_MS_MAX;
     const earliestMs = Math.min(noticed.earliestMs, isEarlier ? lastCommitMs : NEVER_MS);
     const stop = nth([{ ...noticed, earliestMs }, around(began.earliestMs)], 2);
@@ -158,7 +159,10 @@ function lostFollowers(
   absences: readonly Absence[],
   followers: readonly Span[],
   { leader, start }: Pick<Tenure, "leader" | "start">,
+  own: Span | undefined,
 ): Moment {
+  // A leader without a quorum steps down, and records its stall until then.
+  if (own?.toMs === NEVER_MS) return NEVER;
   const lastMs = Math.max(start.atMs, ...followers.map(({ toMs }) => toMs));
   const voters = records.votersAt(lastMs);
   const losses = voters
@@ -170,6 +174,8 @@ function lostFollowers(
       const absent = absences.filter(
         (each) =>
           each.node === id &&
+          // It may have followed the leader again, unless its journal shows the return.
+          (each.ending === "started" || each.toMs >= (own?.toMs ?? lastMs)) &&
           (overlaps(each, end, CLOSE_MS_MAX) || (last?.left === null && each.fromMs >= last.toMs)),
       );
       return nth([lastContact(last?.left ?? null), ...absent.map((each) => each.start)], 1);
@@ -182,12 +188,14 @@ interface Ending {
   readonly resigned: Transition | null;
   readonly lostQuorum: Moment;
   readonly exit: Moment;
+  /** The last time at which the records show it as the leader. */
+  readonly ledMs: number;
   /** The latest time at which the next leader began to commit, or this one knew a later term. */
   readonly nextMs: number;
 }
 
 /** A leader commits until it resigns, exits or loses its quorum, whichever comes first. */
-function lastCommit({ exit, lostQuorum, nextMs, resigned }: Ending): Moment {
+function lastCommit({ exit, ledMs, lostQuorum, nextMs, resigned }: Ending): Moment {
   const cause = causeOf(resigned, "transferring", "leaving", "no_progress", "no_quorum");
   const atMs = resigned?.wall_ms ?? NEVER_MS;
   const isTransfer = cause?.kind === "transferring" || cause?.kind === "leaving";
@@ -200,7 +208,7 @@ function lastCommit({ exit, lostQuorum, nextMs, resigned }: Ending): Moment {
   const stop = nth(ends, 1);
   if (stop.atMs <= nextMs) return stop;
   // Only the next election shows that the tenure ended.
-  const earliestMs = Math.min(nextMs, lostQuorum.earliestMs, stop.earliestMs);
+  const earliestMs = Math.min(nextMs, ledMs, lostQuorum.earliestMs, stop.earliestMs);
   return { atMs: earliestMs, earliestMs, latestMs: nextMs };
 }
 
@@ -218,7 +226,7 @@ export function subjectOf(
       (each) =>
         each.leader === node &&
         each.start.atMs <= start.atMs &&
-        each.stop.latestMs + CLOSE_MS_MAX >= start.atMs,
+        Math.min(each.stop.latestMs, each.toMs + VAGUE_MS_MIN) + CLOSE_MS_MAX >= start.atMs,
     ),
   )?.node;
   const nodes = [...new Set([...(leader ? [leader] : []), ...events.map(({ node }) => node)])];

@@ -71,6 +71,17 @@ export function groupOverlapping<Item extends Period>(
   return groups;
 }
 
+/** Returns the parts of a period that none of the others covers, oldest first. */
+export function subtract(period: Period, others: readonly Period[]): readonly Period[] {
+  const holes = groupOverlapping(others).map(cover);
+  return [...holes, instant(NEVER_MS)]
+    .map((hole, at) => ({
+      fromMs: Math.max(period.fromMs, holes[at - 1]?.toMs ?? period.fromMs),
+      toMs: Math.min(period.toMs, hole.fromMs),
+    }))
+    .filter(({ fromMs, toMs }) => fromMs < toMs);
+}
+
 /** Formats the time of day in UTC, such as "14:03:27". */
 export const formatTime = (atMs: number): string => new Date(atMs).toISOString().slice(11, 19);
 
@@ -89,7 +100,7 @@ export function formatMoment({ atMs, earliestMs, latestMs }: Moment, preposition
 }
 
 /** Formats a length as "for 5 s", or says that the period has not ended. */
-export const formatLength = ({ fromMs, toMs }: Period): string =>
+export const formatLength = ({ fromMs, toMs }: Period, isEndRecorded: boolean): string =>
   toMs === NEVER_MS
     ? "until the end of the records"
-    : `for about ${duration(Math.max(0, toMs - fromMs))}`;
+    : `for ${isEndRecorded ? "about" : "at least"} ${duration(Math.max(0, toMs - fromMs))}`;

@@ -3,11 +3,20 @@ import { duration } from "../../../base/wording";
 import { REJECTION_HOLD_MS, STALL_SAMPLE_MS } from "../../../model/conditions";
 import { causeOf } from "../causes";
 import type { Absence } from "./absences";
-import { lastContact, quorumOf, type Tenure } from "./leaders";
+import {
+  divide,
+  endByCommit,
+  findBlindSpots,
+  findCommits,
+  type Gap,
+  type Stretch,
+} from "./evidence";
+import { lastContact, type Tenure } from "./leaders";
 import {
   around,
   between,
   formatMoment,
+  formatTime,
   groupOverlapping,
   instant,
   type Moment,
@@ -18,11 +27,10 @@ import {
   type Period,
   VAGUE_MS_MIN,
 } from "./moments";
-import type { Records, Span } from "./records";
+import { quorumOf, type Records, type Span } from "./records";
 
-export interface Interruption extends Period {
-  readonly start: Moment;
-  readonly end: Moment;
+/** A period for which the records show no leader that accepted writes. */
+interface Lapse extends Period, Stretch {
   /** `additions`: only writes that add data were rejected. */
   readonly scope: "all" | "additions";
   /** The leader at the start. */
@@ -31,9 +39,14 @@ export interface Interruption extends Period {
   readonly elected: readonly Tenure[];
   /** The state of the machine `writes` that shows it, or null if there was no working leader. */
   readonly blocked: Span | null;
-  /** Voters without records that could have formed a quorum of their own. */
-  readonly unseen: readonly number[];
-  /** The voters that were absent, if the others were too few for a quorum. */
+}
+
+export interface Interruption extends Lapse {
+  /** The parts in which the records prove that writes were unavailable or rejected. */
+  readonly outages: readonly Stretch[];
+  /** The parts in which they may have been available. */
+  readonly gaps: readonly Gap[];
+  /** The voters that were down or frozen together, if the others were too few for a quorum. */
   readonly missing: readonly number[];
 }
 
@@ -67,8 +80,8 @@ export function findInterruptions(
   tenures: readonly Tenure[],
   absences: readonly Absence[],
 ): readonly Interruption[] {
-  const found = tenures.flatMap((before, at): readonly Interruption[] => {
-    const during = (start: Moment, end: Moment): Interruption => ({
+  const found = tenures.flatMap((before, at): readonly Lapse[] => {
+    const during = (start: Moment, end: Moment): Lapse => ({
       start,
       end,
       fromMs: start.atMs,
@@ -77,24 +90,13 @@ export function findInterruptions(
       scope: "all",
       elected: [],
       blocked: null,
-      unseen: [],
-      missing: [],
     });
-    const pauses = findBlockingLosses(records, before, absences).map(({ kind, start, toMs }) => {
-      const end = around(
-        toMs,
-        STALL_SAMPLE_MS,
-        kind === "frozen" ? STALL_SAMPLE_MS : REJOIN_MS_MAX,
-      );
-      // A follower that resumes reads old messages, although its leader may have stepped down.
-      const isLast = before.won === null && before.stop.atMs <= toMs + REJOIN_MS_MAX;
-      return during(
-        nth([start, before.start], 2),
-        isLast ? before.stop : nth([end, before.stop], 1),
-      );
+    const pauses = findBlockingLosses(records, before, absences).map(({ start, toMs }) => {
+      const end = around(toMs, STALL_SAMPLE_MS, before.won ? STALL_SAMPLE_MS : REJOIN_MS_MAX);
+      return during(nth([start, before.start], 2), nth([end, before.stop], 1));
     });
     const blocks = [...REJECTING, ...STALLED].flatMap((code) =>
-      blockedSpans(records, before, code).map((blocked): Interruption => {
+      blockedSpans(records, before, code).map((blocked): Lapse => {
         const isPartial =
           REJECTING.includes(code) && causeOf(blocked.first, "alarm")?.code !== "corrupt";
         const { start, end } = boundBlock(records, blocked, before);
@@ -104,19 +106,30 @@ export function findInterruptions(
     if (before.stop.atMs === NEVER_MS) return [...pauses, ...blocks];
     const next = tenures[at + 1];
     const gap = during(before.stop, next?.start ?? NEVER);
-    const voters = findQuorums(records, gap, absences);
-    return [...pauses, ...blocks, { ...gap, elected: next ? [next] : [], ...voters }];
+    return [...pauses, ...blocks, { ...gap, elected: next ? [next] : [] }];
   });
+  const [commits, blindSpots] = [findCommits(records), findBlindSpots(records, absences)];
   const total = groupOverlapping(
     found.filter(({ scope }) => scope === "all"),
     1,
-  ).map(merge);
-  return [...total, ...found.filter(({ scope }) => scope !== "all")].sort(
-    (a, b) => a.fromMs - b.fromMs,
-  );
+  ).map((group): Interruption => {
+    const lapse = merge(group);
+    const end = endByCommit(lapse, commits);
+    // A leader that went on in its term shows that there was no other one.
+    const hasContinued = lapse.toMs < lapse.before.toMs || rejects(lapse.blocked);
+    const parts = divide({ ...lapse, end }, hasContinued ? [] : blindSpots);
+    const missing = parts.outages.flatMap((each) => findMissing(records, each, absences));
+    return { ...lapse, end, toMs: Math.max(lapse.fromMs, end.atMs), ...parts, missing };
+  });
+  const partial = found
+    .filter(({ scope }) => scope !== "all")
+    .map((lapse) => ({ ...lapse, outages: [lapse], gaps: [], missing: [] }));
+  return [...total, ...partial].sort((a, b) => a.fromMs - b.fromMs);
 }
 
-type Loss = Pick<Absence, "fromMs" | "kind" | "node" | "start" | "toMs">;
+const rejects = (blocked: Span | null): boolean => REJECTING.includes(blocked?.first.to ?? "");
+
+type Loss = Pick<Absence, "fromMs" | "node" | "start" | "toMs">;
 
 /**
  * Returns the pauses of the leader. If its journal is missing, and with it the stalls, returns the
@@ -129,7 +142,7 @@ function findBlockingLosses(records: Records, tenure: Tenure, all: readonly Abse
   const lapses = tenure.followers.flatMap(({ left, node, run }, at): Loss[] => {
     const [start, next] = [lastContact(left), tenure.followers[at + 1]];
     if (next?.run !== run) return [];
-    return [{ node, kind: "silent", start, fromMs: start.atMs, toMs: next.fromMs }];
+    return [{ node, start, fromMs: start.atMs, toMs: next.fromMs }];
   });
   const losses = [...absences, ...lapses];
   return losses.flatMap((loss) => {
@@ -172,7 +185,9 @@ function boundBlock(records: Records, span: Span, tenure: Tenure) {
   const resumed = records
     .of(node, "commits")
     .find(({ seq }) => stall && seq > first.seq && seq < (left?.seq ?? NEVER_MS));
-  const recorded = resumed ? around(resumed.wall_ms) : left ? sampled(left.wall_ms) : NEVER;
+  // A follower that stops does not see the end.
+  const unseen = node === tenure.leader ? NEVER : around(span.toMs, 0, NEVER_MS);
+  const recorded = resumed ? around(resumed.wall_ms) : left ? sampled(left.wall_ms) : unseen;
   const heldMs = first.to === "quota_full" ? REJECTION_HOLD_MS : 0;
   const end = {
     atMs: recorded.atMs - (isRejectingLarge(span) ? heldMs / 2 : 0),
@@ -189,27 +204,18 @@ function boundBlock(records: Records, span: Span, tenure: Tenure) {
   };
 }
 
-/** Checks which voters can have formed a quorum in the middle of a gap between two leaders. */
-function findQuorums(
-  records: Records,
-  gap: Period,
-  absences: readonly Absence[],
-): Pick<Interruption, "missing" | "unseen"> {
-  const voters = records.votersAt(gap.fromMs);
-  const middleMs = (gap.fromMs + Math.min(gap.toMs, records.endMs)) / 2;
-  const missing = voters.filter((id) =>
-    absences.some(
-      (each) => each.node === id && each.kind !== "silent" && overlaps(each, instant(middleMs)),
-    ),
-  );
-  const unseen = voters.filter((id) => !records.runAt(id, middleMs) && !missing.includes(id));
-  return {
-    missing: voters.length - missing.length < quorumOf(voters) ? missing : [],
-    unseen: unseen.length >= quorumOf(voters) ? unseen : [],
-  };
+/** Checks the middle of an outage, where its bounds do not matter. */
+function findMissing(records: Records, { end, start }: Stretch, absences: readonly Absence[]) {
+  const middleMs = (start.atMs + Math.min(end.atMs, records.endMs)) / 2;
+  const voters = records.votersAt(middleMs);
+  const missing = absences
+    .filter((each) => each.kind !== "silent" && overlaps(each, instant(middleMs)))
+    .map(({ node }) => node);
+  const left = voters.filter((id) => !missing.includes(id));
+  return left.length < quorumOf(voters) ? voters.filter((id) => missing.includes(id)) : [];
 }
 
-function merge(group: readonly [Interruption, ...Interruption[]]): Interruption {
+function merge(group: readonly [Lapse, ...Lapse[]]): Lapse {
   const start = nth(
     group.map((each) => each.start),
     1,
@@ -224,8 +230,6 @@ function merge(group: readonly [Interruption, ...Interruption[]]): Interruption 
     end,
     toMs: Math.max(start.atMs, end.atMs),
     elected: group.flatMap(({ elected }) => elected),
-    missing: group.flatMap(({ missing }) => missing),
-    unseen: [...new Set(group.flatMap(({ unseen }) => unseen))],
   };
 }
 
@@ -234,8 +238,8 @@ export const toBounds = ({ earliestMs, latestMs }: Moment, { clockErrorMs }: Rec
   Math.ceil(latestMs + clockErrorMs / 2),
 ];
 
-/** Measures an interruption. One that has not ended counts until the end of the records. */
-export function measure({ end, scope, start, unseen }: Interruption, records: Records): Outage {
+/** An outage that has not ended counts until the end of the records. */
+export function measure({ end, start }: Stretch, scope: Outage["scope"], records: Records): Outage {
   const { clockErrorMs, endMs } = records;
   const last = end.atMs === NEVER_MS ? around(endMs) : end;
   const ending = {
@@ -243,7 +247,7 @@ export function measure({ end, scope, start, unseen }: Interruption, records: Re
     earliestMs: Math.max(end.earliestMs, start.earliestMs),
     latestMs: Math.max(Math.min(end.latestMs, endMs), start.earliestMs),
   };
-  const minMs = unseen.length > 0 ? 0 : last.earliestMs - start.latestMs - clockErrorMs;
+  const minMs = last.earliestMs - start.latestMs - clockErrorMs;
   const clamp = (ms: number): number => Math.max(0, Math.round(ms));
   return {
     from_ms: Math.round(start.atMs),
@@ -275,11 +279,28 @@ export const EFFECTS: Readonly<Record<Outage["scope"], string>> = {
   additions: "writes that add data were rejected",
 };
 
-export function describeOutage(interruption: Interruption, records: Records): string {
-  const { scope, start, toMs, unseen } = interruption;
-  const length = `for ${formatOutageLength([measure(interruption, records)])}`;
-  const since = formatMoment(start, "from");
-  const time = toMs === NEVER_MS ? `${since} until the end of the records` : `${length}, ${since}`;
-  const doubt = unseen.length > 0 ? `, unless ${records.nodes(unseen)} kept a quorum` : "";
-  return `${EFFECTS[scope]} ${time}${doubt}`;
+const describeGap = ({ fromMs, nodes, toMs }: Gap, records: Records): string =>
+  `the records of ${records.nodes(nodes)} have a gap from ${formatTime(fromMs)} ` +
+  `${toMs === NEVER_MS ? "on" : `to ${formatTime(toMs)}`}, so they do not show whether writes ` +
+  "were available then";
+
+/** Returns the sentences on the outages and the gaps, oldest first. */
+export function describeEffects(
+  { gaps, outages, scope }: Interruption,
+  records: Records,
+): readonly string[] {
+  const proven = outages.map(({ end, start }) => {
+    // Next to a gap, only the recorded part is described.
+    const known = gaps.length > 0 ? around(start.latestMs) : start;
+    const outage = measure({ start, end }, scope, records);
+    const length =
+      gaps.length > 0 ? `at least ${duration(outage.min_ms)}` : formatOutageLength([outage]);
+    const since = formatMoment(known, "from");
+    const time =
+      end.atMs === NEVER_MS ? `${since} until the end of the records` : `for ${length}, ${since}`;
+    return { fromMs: start.atMs, text: `${EFFECTS[scope]} ${time}` };
+  });
+  return [...proven, ...gaps.map((gap) => ({ ...gap, text: describeGap(gap, records) }))]
+    .sort((a, b) => a.fromMs - b.fromMs)
+    .map(({ text }) => text);
 }

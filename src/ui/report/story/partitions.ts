@@ -1,7 +1,7 @@
 /** Finds nodes that were running but could not reach each other. */
 import { type Absence, CLOSE_MS_MAX, type LostLink } from "./absences";
 import type { Fault } from "./faults";
-import { lastContact, quorumOf, subjectOf, type Tenure } from "./leaders";
+import { lastContact, subjectOf, type Tenure } from "./leaders";
 import {
   ascending,
   cover,
@@ -12,13 +12,12 @@ import {
   instant,
   type Moment,
   NEVER,
-  NEVER_MS,
   nth,
   onsetOf,
   overlaps,
   type Period,
 } from "./moments";
-import type { Records } from "./records";
+import { quorumOf, type Records } from "./records";
 
 /** A period in which two running nodes had no contact. */
 interface Break extends Period {
@@ -30,6 +29,8 @@ interface Break extends Period {
    * off.
    */
   readonly isFromLeader: boolean;
+  /** Whether it ends with a recorded contact. */
+  readonly hasReopened: boolean;
 }
 
 /** A link that closes reconnects within this time, unless something prevents it. */
@@ -86,7 +87,7 @@ function brokenLinks({ links, records }: Contacts): readonly Break[] {
 function unheardLeaders({ records, tenures }: Contacts): readonly Break[] {
   const hasNoLeader = (state: string): boolean => !/^(leader|follower\.leased)/.test(state);
   return records.ids.flatMap((node) =>
-    records.spans(node, "raft", hasNoLeader).flatMap(({ first, inside, toMs }) => {
+    records.spans(node, "raft", hasNoLeader).flatMap(({ first, inside, left, toMs }) => {
       const campaignMs = inside.find(({ to }) => to === "preCandidate")?.wall_ms;
       if (campaignMs === undefined || first.from === null) return [];
       const endMs = Math.min(toMs, records.endMs);
@@ -106,7 +107,8 @@ function unheardLeaders({ records, tenures }: Contacts): readonly Break[] {
       // A node that is cut off together with its leader hears it until that one steps down.
       const followed = tenures.find(({ term }) => term === first.term);
       const start = nth([lastContact(first), followed?.stop ?? NEVER], 1);
-      return [{ node, peer: tenure.leader, start, fromMs: start.atMs, toMs, isFromLeader: true }];
+      const facts = { isFromLeader: true, hasReopened: left !== null };
+      return [{ node, peer: tenure.leader, start, fromMs: start.atMs, toMs, ...facts }];
     }),
   );
 }
@@ -141,6 +143,7 @@ function describeBreaks(breaks: readonly Break[], contacts: Contacts): readonly 
   // A node that has lost only some of its links can still forward writes.
   const [longest] = isolations.toSorted((a, b) => ascending(b.toMs - b.fromMs, a.toMs - a.fromMs));
   const name = records.nodes([id]);
+  const hasEnded = own.some(({ hasReopened, toMs }) => hasReopened && toMs === period.toMs);
   const fault: Fault = {
     kind: "cut_off",
     nodes: [id, ...peers],
@@ -148,18 +151,18 @@ function describeBreaks(breaks: readonly Break[], contacts: Contacts): readonly 
     ...period,
     title: `${subject} was cut off from ${others}`,
     sentences: [
-      `${subject} was cut off from ${others} ${formatMoment(start)}: the nodes kept ` +
-        `running, but had no contact ${formatLength(period)}`,
+      `${subject} was cut off from ${others} ${formatMoment(start)}, ` +
+        formatLength(period, hasEnded),
     ],
     ...(longest && {
-      localEffect: `writes through ${name} waited or failed ${formatLength(longest)}`,
+      localEffect:
+        `${name} had no leader and could not serve writes ` +
+        formatLength(longest, longest.hasReopened),
     }),
-    ...(period.toMs !== NEVER_MS && {
-      endings: [`${name} had reconnected by ${formatTime(period.toMs)}`],
-    }),
+    ...(hasEnded && { endings: [`${name} had reconnected by ${formatTime(period.toMs)}`] }),
     caveat:
-      "the records do not show where the network failed, and nodes reconnect up to 3 s " +
-      "after it has recovered",
+      "the records do not show why nodes lost contact, and nodes reconnect up to 3 s " +
+      "after the cause is gone",
   };
   const rest = breaks.filter((each) => !own.includes(each));
   return [fault, ...describeBreaks(rest, contacts)];

@@ -5,7 +5,7 @@ import type { Voice } from "../../../model/causes";
 import { causeOf } from "../causes";
 import type { ReportData } from "../data";
 import { findNames } from "../names";
-import { isExit, isStart, splitRuns } from "../runs";
+import { isContinuous, isExit, isStart, splitRuns } from "../runs";
 import { NEVER_MS, type Period } from "./moments";
 
 /** The transitions of one process, from its start to its exit. */
@@ -15,6 +15,8 @@ export interface Run extends Period {
   readonly start: Transition | null;
   /** Null if the process still runs, or ended without a record. */
   readonly exit: Transition | null;
+  /** Whether the next run in the records is known to be the next run of the node. */
+  readonly isContinued: boolean;
 }
 
 /** The time that a machine spent in some states. It ends with the run at the latest. */
@@ -35,6 +37,8 @@ export interface Membership {
   readonly voters: readonly number[];
   readonly learners: readonly number[];
 }
+
+export const quorumOf = (voters: readonly number[]): number => Math.floor(voters.length / 2) + 1;
 
 export class Records {
   /** The last time that the records cover. */
@@ -89,9 +93,10 @@ export class Records {
     return this.#runs.get(id) ?? [];
   }
 
-  /** Returns the run that is known to have been in progress at a time. */
-  runAt(id: number, atMs: number): Run | undefined {
-    return this.runs(id).find(({ fromMs, toMs }) => fromMs <= atMs && atMs <= toMs);
+  /** Whether a node was the leader when it made a record. */
+  isByLeader({ node, term, wall_ms }: Transition): boolean {
+    const role = this.of(node, "raft").findLast((each) => each.wall_ms <= wall_ms);
+    return role?.term === term && role.to?.startsWith("leader") === true;
   }
 
   /** Returns a node's transitions of one machine, or of one kind of machine such as `link`. */
@@ -159,6 +164,7 @@ function readRuns(transitions: readonly Transition[], isRunning: boolean): reado
     transitions: group,
     start: group.find(isStart) ?? null,
     exit: group.find(isExit) ?? null,
+    isContinued: groups.slice(at + 1, at + 2).some((next) => isContinuous(group, next)),
     fromMs: group[0].wall_ms,
     toMs: isRunning && at === groups.length - 1 ? NEVER_MS : (group.at(-1)?.wall_ms ?? 0),
   }));

@@ -51,16 +51,16 @@ export function describeStops(
     changes.find((each) => each.node === node && each.change === "removed");
   const removedMs = (absence: Absence): number => removalOf(absence)?.atMs ?? NEVER_MS;
   const describeReturn = (absence: Absence): string => {
-    const { hasRestarted, kind, toMs } = absence;
+    const { ending, toMs } = absence;
     const removal = removalOf(absence);
     if (removal && removal.atMs < toMs) {
       const isReplaced = changes.some((each) => each !== removal && each.index === removal.index);
       const change = isReplaced ? "replacement" : "removal";
       return `stayed away until the ${change} at ${formatTime(removal.atMs)}`;
     }
-    if (toMs === NEVER_MS) return "had not returned by the end of the records";
-    const verb = kind === "frozen" ? "resumed" : hasRestarted ? "started again" : "responded again";
-    return `${verb} at ${formatTime(toMs)}`;
+    if (toMs === NEVER_MS) return "had no recorded return";
+    if (ending === "gap") return "ran again at a time that the records do not show";
+    return `${ending}${ending === "resumed" ? "" : " again"} at ${formatTime(toMs)}`;
   };
   const groups: [Absence, ...Absence[]][] = [];
   for (const absence of absences.map(fromIntent).sort((a, b) => a.fromMs - b.fromMs)) {
@@ -88,7 +88,7 @@ export function describeStops(
         : TITLES[kind].replace("WAS", group.length === 1 ? "was" : "were");
     const when = formatMoment(start);
     const opening = group.some(({ mayHaveHung }) => mayHaveHung)
-      ? `${subject} stopped working ${when}, and ${verb} then or later`
+      ? `${subject} stopped responding ${when}, and ${kind === "exited" ? kind : verb} then or later`
       : `${subject} ${verb} ${when}${kind === "failed" ? `: ${exit?.reason}` : ""}`;
     const endings = Map.groupBy(
       group.toSorted((a, b) => ascending(a.toMs, b.toMs)),

@@ -4,8 +4,8 @@
  *
  * The journals show when processes were absent (`absences.ts`), and when each leader could commit
  * (`leaders.ts`). The gaps between leaders and the recorded blocks are the outages (`outages.ts`),
- * and each is attributed to a fault (`incidents.ts`). A cause is named only if a record supports
- * it. Otherwise the story describes the symptom, and a caveat says what is missing.
+ * as far as the records prove them (`evidence.ts`), and each is attributed to a fault
+ * (`incidents.ts`). A recorded fact always wins over an inference, and a gap is shown as a gap.
  */
 
 import { duration, formatCount } from "../../../base/wording";
@@ -20,9 +20,10 @@ import { describeWrites, findSlowWriteCaveats, hasLoadAt, writesIn } from "./loa
 import { cover, formatDate, formatTime, NEVER_MS, overlaps, type Period } from "./moments";
 import {
   type Bounds,
-  describeOutage,
+  describeEffects,
   EFFECTS,
   formatOutageLength,
+  type Interruption,
   measure,
   type Outage,
   toBounds,
@@ -77,12 +78,12 @@ export function writeStory(data: ReportData): Story {
       to_ms: toMs === NEVER_MS ? null : Math.round(toMs),
       title: capitalize(title),
       text: write(describeIncident(each, records)),
-      outages: each.interruptions.map((interruption) => measure(interruption, records)),
+      outages: outagesOf(each, records),
     };
   });
-  const shown = mostSerious(incidents);
+  const shown = mostSerious(incidents, window);
   const omitted = incidents.length - shown.length;
-  const lesser = formatCount(omitted, "lesser incident", "lesser incidents");
+  const shorter = formatCount(omitted, "shorter incident", "shorter incidents");
   const summary =
     found.length === 0 ? describeQuiet(records, tenures, window) : summarize(records, found);
   const caveats = [
@@ -95,7 +96,7 @@ export function writeStory(data: ReportData): Story {
     sentences: [
       write([...summary, ...describeSilence(records), ...describeDamage(records)]),
       ...shown.map(({ text }) => text),
-      ...(omitted > 0 ? [`The records show ${lesser} besides.`] : []),
+      ...(omitted > 0 ? [`The records show ${shorter} besides.`] : []),
     ],
     incidents,
     caveats: [...new Set(caveats)].map((caveat) => write([caveat])),
@@ -105,13 +106,20 @@ export function writeStory(data: ReportData): Story {
 const periodOf = ({ fault, interruptions }: FaultWithEffects): Period =>
   cover([fault, ...interruptions]);
 
+const outagesOf = ({ interruptions }: FaultWithEffects, records: Records): readonly Outage[] =>
+  interruptions.flatMap(({ outages, scope }) => outages.map((one) => measure(one, scope, records)));
+
 const outageMs = ({ outages }: Incident): number =>
   outages.reduce((total, { estimate_ms }) => total + estimate_ms, 0);
 
-/** Keeps the incidents with the longest outages, and otherwise the latest, in their order. */
-function mostSerious(incidents: readonly Incident[]): readonly Incident[] {
-  const ranked = [...incidents].sort((a, b) => outageMs(b) - outageMs(a) || b.from_ms - a.from_ms);
-  return incidents.filter((incident) => ranked.indexOf(incident) < INCIDENTS_SHOWN_MAX);
+/** Keeps the longest incidents, and the one with the longest outage, in their order. */
+function mostSerious(incidents: readonly Incident[], window: Period): readonly Incident[] {
+  const lengthMs = ({ from_ms, to_ms }: Incident): number =>
+    Math.min(to_ms ?? NEVER_MS, window.toMs) - Math.max(from_ms, window.fromMs);
+  const rank = (size: (incident: Incident) => number): readonly Incident[] =>
+    incidents.toSorted((a, b) => size(b) - size(a) || b.from_ms - a.from_ms);
+  const kept = [...rank(lengthMs).slice(0, INCIDENTS_SHOWN_MAX), rank(outageMs)[0]];
+  return incidents.filter((incident) => kept.includes(incident));
 }
 
 const affectsLatency = (kind: FaultKind): boolean => kind === "slow_disk" || kind === "overload";
@@ -125,8 +133,8 @@ function affectedPeriod(incident: FaultWithEffects): Period | null {
 }
 
 function summarize(records: Records, found: readonly FaultWithEffects[]): readonly string[] {
-  const interruptions = found.flatMap((each) => each.interruptions);
-  const outages = interruptions.map((each) => measure(each, records));
+  const gaps = found.flatMap(({ interruptions }) => interruptions.flatMap((each) => each.gaps));
+  const outages = found.flatMap((each) => outagesOf(each, records));
   const titles = found.map(({ fault }) => fault.title);
   const isBrief = titles.length <= TITLES_IN_SUMMARY_MAX;
   const causes = isBrief ? titles.join("; ") : `the records show ${titles.length} incidents`;
@@ -137,28 +145,27 @@ function summarize(records: Records, found: readonly FaultWithEffects[]): readon
     const ongoing = own.some(({ to_ms }) => to_ms === null)
       ? ", and had not recovered by the end of the records"
       : "";
-    return [`${EFFECTS[scope]} ${times} ${formatOutageLength(own)}${ongoing}`];
+    const minMs = own.reduce((total, { min_ms }) => total + min_ms, 0);
+    const length =
+      gaps.length > 0 && minMs > 0 ? `at least ${duration(minMs)}` : formatOutageLength(own);
+    return [`${EFFECTS[scope]} ${times} ${length}${ongoing}`];
   });
   const isUnstable = found.some(({ fault }) => fault.kind === "unstable");
-  const none = isUnstable
-    ? "the records do not show whether writes were unavailable"
-    : "the records show no outage of writes";
+  const doubt = "the records are incomplete, so an outage of writes may be missing";
+  const isComplete = gaps.length === 0 && !isUnstable;
   const strained = found.filter(({ fault }) => affectsLatency(fault.kind));
   const slowestMs = Math.max(
     0,
     ...strained.map(({ fault }) => writesIn(records.data, fault)?.slowestMs ?? 0),
   );
   const delays = slowestMs > 0 ? [`writes were delayed by up to ${duration(slowestMs)}`] : [];
-  const unseen = new Set(interruptions.flatMap((each) => each.unseen));
-  const doubt =
-    "this holds only for the nodes with records: " +
-    `${records.nodes(unseen)} may have kept a quorum`;
   return [
     causes,
-    ...(effects.length > 0 ? effects : [none]),
+    ...effects,
+    ...(isComplete && effects.length === 0 ? ["the records show no outage of writes"] : []),
     ...(isBrief ? found.flatMap(({ fault }) => fault.localEffect ?? []) : []),
     ...delays,
-    ...(unseen.size > 0 ? [doubt] : []),
+    ...(isComplete ? [] : [doubt]),
   ];
 }
 
@@ -211,13 +218,12 @@ function formatInWindow(atMs: number, { created_ms, from_ms }: ReportData): stri
 function describeIncident(incident: FaultWithEffects, records: Records): readonly string[] {
   const { fault, interruptions } = incident;
   const effects = interruptions.flatMap((interruption) => {
-    const { blocked, elected, missing, toMs } = interruption;
-    const absent = `${records.nodes(missing)} ${missing.length === 1 ? "was" : "were"} not working`;
+    const { blocked, elected, toMs } = interruption;
     const unelected =
       blocked === null && toMs === NEVER_MS ? ["the records show no later leader"] : [];
     return [
-      ...(missing.length > 0 ? [`${absent}, so there was no quorum`] : []),
-      describeOutage(interruption, records),
+      ...describeQuorum(interruption, records),
+      ...describeEffects(interruption, records),
       ...describeElections(elected, records),
       ...unelected,
     ];
@@ -237,11 +243,16 @@ function describeIncident(incident: FaultWithEffects, records: Records): readonl
   ];
 }
 
+function describeQuorum({ missing }: Interruption, records: Records): readonly string[] {
+  const absent = `${records.nodes(missing)} ${new Set(missing).size === 1 ? "was" : "were"} not working`;
+  return missing.length > 0 ? [`for a time, ${absent}, so there was no quorum`] : [];
+}
+
 function describeElections(elected: readonly Tenure[], records: Records): readonly string[] {
   const shown = elected.length > ELECTIONS_SHOWN_MAX ? elected.slice(-1) : elected;
   const skipped = elected.length - shown.length;
   return [
-    ...(skipped > 0 ? [`${skipped} leaders lasted only briefly`] : []),
+    ...(skipped > 0 ? [`${skipped} leaders were elected before the last one`] : []),
     ...shown.map(({ campaign, leader, term, won }) => {
       const voters = causeOf(won, "won")?.nodes;
       const by = voters ? ` by ${records.nodes(voters)}` : "";
@@ -256,11 +267,12 @@ function describeElections(elected: readonly Tenure[], records: Records): readon
 }
 
 function caveatsOf(incident: FaultWithEffects, data: ReportData): readonly string[] {
-  const { fault, interruptions } = incident;
+  const { fault } = incident;
+  const interruptions = incident.interruptions.filter(({ outages }) => outages.length > 0);
   const ofLoad = interruptions.map((interruption) => {
     const writes = writesIn(data, interruption);
     if (writes === null || !hasLoadAt(data, interruption.fromMs))
-      return "nodes keep their load for an hour while they run, so some writes are not counted";
+      return "nodes keep their load for an hour while they run, so writes may be uncounted";
     return writes.total === 0
       ? `no node recorded a write around ${formatTime(interruption.fromMs)}, ` +
           "so that outage may not have affected any client"
