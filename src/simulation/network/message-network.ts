@@ -86,7 +86,7 @@ export class MessageNetwork extends SimulatedNetwork<Port> {
       links: () =>
         [...endpoint.peers.values()].map((peer) => ({
           ...linkStatus(endpoint, peer),
-          hasInbound: this.endpoints.get(peer.id)?.open.has(id) ?? false,
+          hasInbound: this.#hasInbound(id, peer.id),
         })),
       stop: () => Promise.resolve(),
     };
@@ -100,6 +100,11 @@ export class MessageNetwork extends SimulatedNetwork<Port> {
         this.#schedule(link, RESET_DELAY_MS, "connection reset");
       } else this.#breakLater(link, "heartbeat timeout");
     }
+  }
+
+  #hasInbound(id: NodeId, peer: NodeId): boolean {
+    const from = this.endpoints.get(peer);
+    return from !== undefined && !from.process.isOver && from.open.has(id);
   }
 
   /** Notifies handlers last, as the production links do, because they may call back in. */
