@@ -2,6 +2,7 @@
  * The typed causes of transitions. Programs read only these. A transition's `reason` is a sentence
  * for people, which begins with the rendered cause and can be reworded at any time.
  */
+import { type CertificateUse, portLabel } from "../base/certificates";
 import { duration, formatNodes } from "../base/wording";
 
 export interface CauseFields {
@@ -63,8 +64,13 @@ export const CAUSE_FIELDS = {
   quota: ["code", "bytes", "quota"],
   alarm: ["code"],
   syncs: ["ms", "age"],
-  // recovery and process
+  // certificate
+  expired: ["code"],
+  // recovery, history and process
   started: ["start"],
+  /** The first start after `balsa recover`, or from a backup. */
+  recovered: [],
+  restored: [],
   paused: ["ms"],
   clock_set: ["ms"],
   /** The last sign of life before a crash. The next one was due within `ms`. */
@@ -93,6 +99,7 @@ interface Codes {
   readonly quota: "full" | "rejecting" | "free";
   readonly alarm: "corrupt" | "no_space";
   readonly stopping: StopCode;
+  readonly expired: CertificateUse;
 }
 
 export type TransitionCause<Kind extends CauseKind = CauseKind> = {
@@ -184,6 +191,10 @@ const SENTENCES: Sentences = {
     (ms === 0 ? "" : `, ${ms} ms after the previous one`),
   resumed: ({ ms }, { self }) => `${self} saw a commit again, ${ms} ms after the previous one`,
   started: ({ start }) => `start ${start}`,
+  recovered: (_, { self }) => `${self} started as the only voter after balsa recover`,
+  restored: (_, { self }) => `${self} started from a backup`,
+  expired: ({ code }, { self }) =>
+    `the certificate for the ${portLabel(code)} of ${self}, or that of its CA, has expired`,
   paused: ({ ms }, { self }) =>
     `${self} stalled for ${ms} ms: its process was paused, or its machine was too busy`,
   clock_set: ({ ms }, { self }) =>

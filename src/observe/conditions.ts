@@ -1,11 +1,12 @@
 /**
  * Records what no statechart shows as transitions: blocked writes, the health of the disk, pauses,
- * gaps between commits, replaced members and the intent to stop. Every run starts healthy. The
- * reasons contain no keys.
+ * gaps between commits, replaced members, expired certificates, recoveries, restores and the intent
+ * to stop. Every run starts healthy. The reasons contain no keys.
  */
 
 import { formatBytes, QUOTA_REJECTS } from "../actors/runtime/phrases";
 import { remainingQuotaBytes } from "../actors/writes/memory-quota";
+import { type CertificateStatus, type CertificateUse, portLabel } from "../base/certificates";
 import { configurationOf } from "../machines/raft/context";
 import { termAt } from "../machines/raft/log-shape";
 import type { RaftContext } from "../machines/raft/types";
@@ -37,12 +38,14 @@ const WAITING: ReadonlySet<string> = new Set<WritesCode>([
 export interface ConditionInputs extends ProgressInputs {
   /** How many writes through this node have failed with `out_of_space`. */
   readonly spaceRejections: number;
+  readonly certificates: readonly CertificateStatus[];
 }
 
 export class Conditions {
   readonly #states = { writes: "flowing", disk: "ok" };
   /** The ID under which each name was last a member. */
   readonly #idsByName = new Map<string, NodeId>();
+  readonly #expired = new Set<CertificateUse>();
   #commitIndex: LogIndex | null = null;
   /** The term and the time of the last commit. The term is null before this run's first. */
   #commitTerm: Term | null = null;
@@ -65,6 +68,8 @@ export class Conditions {
   /** Records the conditions that have changed since the previous sample. */
   sample(inputs: ConditionInputs): void {
     const { context, disk, quota } = inputs.diagnostics;
+    for (const each of inputs.certificates)
+      this.#sampleCertificate(each, inputs.diagnostics.wallMs);
     const { says, state } = diagnoseDisk(inputs);
     if (state !== this.#states.disk) {
       const cause = diskCause(state, inputs);
@@ -86,6 +91,10 @@ export class Conditions {
     const ms = Math.round(amountMs);
     if (kind === "paused") this.#note("process", "paused", { kind, ms }, null);
     else this.#note("process", "clock.jumped", { kind: "clock_set", ms }, null);
+  }
+
+  onNewHistory(kind: "recovered" | "restored"): void {
+    this.#note("history", kind, { kind }, null);
   }
 
   onStopping(code: StopCode): void {
@@ -136,6 +145,18 @@ export class Conditions {
           "with a new data directory",
       });
     }
+  }
+
+  #sampleCertificate({ expiryMs, use }: CertificateStatus, wallMs: number): void {
+    const isExpired = expiryMs <= wallMs;
+    if (isExpired === this.#expired.has(use)) return;
+    if (isExpired) this.#expired.add(use);
+    else this.#expired.delete(use);
+    const [from, to] = isExpired ? ["valid", "expired"] : ["expired", "valid"];
+    const why = isExpired
+      ? because({ kind: "expired", code: use })
+      : { cause: null, reason: `the certificate for the ${portLabel(use)} is valid again` };
+    this.record({ machine: `certificate/${use}`, from, event: "sampled", to, index: null, ...why });
   }
 
   /** The quota rejects large writes, and those of large holders, before it is reported as full. */

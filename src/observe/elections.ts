@@ -81,6 +81,6 @@ export class Elections {
 function withSubject({ cause, reason }: Transition): string {
   if (!cause || !isSpoken(cause)) return reason;
   const subject = "this node ";
-  const isOmitted = describeCause(cause, { ...OWN_VOICE, subject }) !== describeCause(cause);
-  return isOmitted ? subject + reason : reason;
+  const hasSubject = describeCause(cause, { ...OWN_VOICE, subject }).startsWith(subject);
+  return hasSubject && !reason.startsWith(subject) ? subject + reason : reason;
 }

@@ -119,7 +119,8 @@ export class NodeMonitor {
       diagnostics: getDiagnostics,
       onSample: (diagnostics, anomaly) => {
         const spaceRejections = this.requests.writes.failedWith("out_of_space");
-        this.#recorder.sample({ ...this.#progress(diagnostics), spaceRejections }, anomaly);
+        const inputs = { ...this.#progress(diagnostics), certificates: this.certificates };
+        this.#recorder.sample({ ...inputs, spaceRejections }, anomaly);
         this.#load.sample(diagnostics.context.commitIndex);
         journal?.sample(diagnostics.context.commitIndex, (ms) => this.#recorder.signOfLife(ms));
       },

@@ -80,6 +80,7 @@ export class Recorder implements MachineWatch {
     this.#elections = new Elections(clock, recovery.term);
     const value = recoveryState(recovery.lostUpTo);
     this.#recovery.observe({ value, context: recovery }, "start");
+    if (recovery.origin) this.#conditions.onNewHistory(recovery.origin);
   }
 
   get lastElection(): Election | null {

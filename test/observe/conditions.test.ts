@@ -13,10 +13,11 @@ import { WatchedCluster } from "./watched-cluster";
 const { disk } = healthyDiagnostics();
 
 /** A started monitor. `run` lets time pass while the node reports `change`. */
-function sampledNode() {
+function sampledNode(certificates = []) {
   let current: Partial<Diagnostics> = {};
   const skew = { monotonicMs: 0, wallMs: 0 };
   const { clock, monitor } = stubMonitor({
+    certificates,
     diagnostics: () => {
       const nowMs = clock.nowMs() + skew.monotonicMs;
       return healthyDiagnostics({ ...current, nowMs, wallMs: nowMs + skew.wallMs });
@@ -54,6 +55,16 @@ test.each([
   run(10_000, change);
   run(10_000);
   expect(steps(machine)).toEqual([`${healthy} ${state}`, `${state} ${healthy}`]);
+});
+
+test("records that a certificate has expired, and its renewal", () => {
+  const certificate = { use: "peer", expiryMs: 5_000, certError: null };
+  const { recorded, run, steps } = sampledNode([certificate]);
+  run(10_000);
+  certificate.expiryMs = 60_000;
+  run(10_000);
+  expect(steps("certificate/peer")).toEqual(["valid expired", "expired valid"]);
+  expect(recorded("certificate")[0].cause).toEqual({ kind: "expired", code: "peer" });
 });
 
 const MIB = 1024 * 1024;

@@ -6,6 +6,7 @@
 import { formatCount } from "../../actors/runtime/phrases";
 import type { RaftEvent } from "../../machines/raft/types";
 import { because, type Explanation } from "../../model/causes";
+import { membersOf } from "../../model/types";
 import type { Identity, Recovered } from "../../store/ports";
 import type { MachineDescriber } from "../machine-tracker";
 import type { Transition } from "../transitions";
@@ -14,13 +15,14 @@ export type RecoveryContext = ReturnType<typeof summarizeRecovery>;
 
 /** Summarizes recovery. `earlier` contains the transitions loaded from the journal. */
 export function summarizeRecovery(
-  { incarnation }: Identity,
-  { base, entries, lostUpTo, hardState, snapshot }: Recovered,
+  identity: Identity,
+  recovered: Recovered,
   earlier: readonly Transition[],
 ) {
+  const { base, entries, hardState, lostUpTo, snapshot } = recovered;
   return {
     /** Number of times that a node has started on this data directory. */
-    incarnation,
+    incarnation: identity.incarnation,
     term: hardState.term,
     /** 0 if there is no snapshot. */
     snapshotIndex: snapshot?.info.lastIndex ?? 0,
@@ -29,7 +31,25 @@ export function summarizeRecovery(
     /** The node may have acknowledged entries up to this index, beyond the end of its log. */
     lostUpTo,
     previousExit: describeExit(earlier.at(-1)),
+    origin: findOrigin(identity, recovered, earlier),
   };
+}
+
+/**
+ * Recognizes the first start after a recovery or a restore. Both leave a snapshot without a log, in
+ * a term in which the node has neither voted nor run.
+ */
+function findOrigin(
+  { nodeId, restoredFrom }: Identity,
+  { entries, hardState, snapshot }: Recovered,
+  earlier: readonly Transition[],
+): "recovered" | "restored" | null {
+  const isUnused = hardState.votedFor === null && earlier.at(-1)?.term !== hardState.term;
+  if (snapshot?.info.lastTerm !== hardState.term || entries.length > 0 || !isUnused) return null;
+  const { configuration, index } = snapshot.configuration;
+  if (index === 0) return restoredFrom === null ? null : "restored";
+  const isAlone = membersOf(configuration).every(({ id }) => id === nodeId);
+  return isAlone && index === snapshot.info.lastIndex ? "recovered" : null;
 }
 
 /** Derives how the previous run ended from its last transition. Returns null if there is none. */

@@ -4,8 +4,12 @@ import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSyn
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Transition } from "../../../src/client";
+import { finalId, provisionalId, recoveredId } from "../../../src/model/cluster-id";
+import { clusterId, initialConfiguration } from "../../../src/model/types";
 import { encodeTransition, SEGMENT_HEAD } from "../../../src/observe/journal-files";
 import { REQUEST_TIMEOUT_MS_DEFAULT } from "../../../src/program/cli/commands/report";
+import { SimulatedDisk } from "../../../src/simulation/disk/disk";
+import { IDENTITY_FILE, writeIdentity } from "../../../src/store/directory/identity";
 import { WINDOW_MS_DEFAULT } from "../../../src/ui/report/collect/collect";
 import { type Behaviour, fakeResponse, problem } from "../../client/fake-network";
 import { transition } from "../../client/scripted-stream";
@@ -176,6 +180,38 @@ describe("data directories", () => {
     const cli = cluster({ transitions: recent }, {}, {});
     const { data } = await report(cli, ...paths.flatMap((path) => ["--data", path]));
     expect(data.nodes[0]?.transitions).toEqual([old(1), old(2), ...recent]);
+  });
+
+  const [FOUNDED, OTHER] = ["a", "b"].map((digit) => clusterId(digit.repeat(32)));
+  const RECOVERED = recoveredId(FOUNDED, "1".repeat(12));
+  const RESTORING = provisionalId(FOUNDED);
+
+  function directoryOf(id: string): string {
+    const [path, disk] = [directory([old(1)]), new SimulatedDisk()];
+    const identity = { nodeId: 1, clusterId: id, diskId: "d", founders: initialConfiguration([]) };
+    const rest = { restoredFrom: null, listen: null, configured: null };
+    writeIdentity(disk.mount({ setTimeout }), { ...identity, ...rest });
+    writeFileSync(join(path, IDENTITY_FILE), disk.file(IDENTITY_FILE).read(0, Infinity));
+    return path;
+  }
+
+  test.each([
+    ["accepts a directory from before a recovery", RECOVERED, FOUNDED, 0],
+    ["accepts a restored directory", finalId(RESTORING, "1".repeat(16)), RESTORING, 0],
+    ["rejects the directory of an unrelated cluster", RECOVERED, OTHER, 1],
+    ["rejects a directory that a recovery has split off", FOUNDED, RECOVERED, 1],
+  ])("%s", async (_, id, stored, rejected) => {
+    const running = cluster({ cluster: id }, { cluster: id }, { cluster: id });
+    const { data } = await report(running, "--data", directoryOf(stored));
+    expect(data.failed_sources).toHaveLength(rejected);
+  });
+
+  test("reads the directories of a recovered cluster offline, in any order", async () => {
+    const paths = [FOUNDED, RECOVERED, OTHER].map(directoryOf);
+    const options = paths.flatMap((path) => ["--data", path]);
+    const { data } = await report(new TestCli(), "--offline", ...options);
+    expect(data.cluster_id).toBe(RECOVERED);
+    expect(data.failed_sources).toMatchObject([{ source: paths[2] }]);
   });
 
   test("removes the keys that a diagnosis names, whatever its wording", async () => {

@@ -6,11 +6,13 @@ import { afterAll, expect, test } from "bun:test";
 import { Conditions } from "../../../src/observe/conditions";
 import { Journal } from "../../../src/observe/journal";
 import { Recorder } from "../../../src/observe/recorder";
+import type { ReportData } from "../../../src/ui/report/data";
+import { writeStory } from "../../../src/ui/report/story/story";
 import { replace } from "../../checker/mutants/mutant";
 import { playIncidents } from "../../ui/report/seeded-incidents";
 
 const [first, last] = process.env.STORY_SEEDS?.split("-").map(Number) ?? [];
-const FIXED_SEEDS = [6, 10, 19, 31, 34, 37, 52, 55, 66, 5001, 5175];
+const FIXED_SEEDS = [6, 10, 19, 28, 31, 34, 37, 52, 100, 118, 5001];
 const seeds = first ? Array.from({ length: last - first + 1 }, (_, at) => first + at) : FIXED_SEEDS;
 const total = { incidents: 0, named: 0 };
 
@@ -31,7 +33,7 @@ type Method = (...args: unknown[]) => unknown;
 const MUTANTS = [
   {
     bug: "the sign of life is not renewed",
-    seed: 32,
+    seed: 42,
     caughtAs: "not injected",
     patch() {
       const signed = new WeakSet<object>();
@@ -59,6 +61,23 @@ const MUTANTS = [
     patch: () => replace<Method>(Conditions.prototype, "onClockAnomaly", () => () => {}),
   },
 ];
+
+/** Numbers the starts consecutively, which is what a story that ignored them would assume. */
+function ignoreStartNumbers(data: ReportData) {
+  const nodes = data.nodes.map((node) => {
+    let start = 0;
+    const transitions = node.transitions.map((each) =>
+      each.cause?.kind === "started" ? { ...each, cause: { ...each.cause, start: ++start } } : each,
+    );
+    return { ...node, transitions };
+  });
+  return writeStory({ ...data, nodes });
+}
+
+test("the checker notices that the runs that a rollback hides are taken for downtime", () => {
+  const { problems } = playIncidents(28, ignoreStartNumbers);
+  expect(problems.join("\n")).toContain("writes succeeded during");
+});
 
 test.each(MUTANTS)("the checker notices that $bug", ({ caughtAs, patch, seed }) => {
   const restore = patch();

@@ -13,6 +13,7 @@ import { type Simulation, type SimulationOptions, simulate } from "../../../src/
 import type { SimulatedNode } from "../../../src/simulation/node/node";
 import { alignJournals } from "../../../src/ui/report/collect/journal-clocks";
 import type { ReportData } from "../../../src/ui/report/data";
+import { recoverNode } from "../../checker/recovery";
 
 export const WRITE_INTERVAL_MS = 40;
 const CLEAN_EXIT = "this node shut down cleanly";
@@ -104,6 +105,33 @@ export class RecordedCluster {
       this.sim.kill(node);
     }
     return leaders.map(({ id }) => id);
+  }
+
+  /** Runs `balsa recover` on a node that is down. */
+  recover(node: SimulatedNode): void {
+    recoverNode(this.sim, node);
+  }
+
+  /**
+   * Returns a function that puts back the journals of nodes that are down. Their next start then
+   * skips the runs in between, as a release up to 0.4.0 does after a rollback.
+   */
+  keepJournals(nodes: readonly SimulatedNode[]): () => void {
+    const namesOf = ({ disk }: SimulatedNode) => disk.list().filter((one) => /^journal/.test(one));
+    const copies = nodes.map((node) =>
+      namesOf(node).map((name) => [name, node.disk.file(name).read(0, Infinity).slice()] as const),
+    );
+    return () =>
+      nodes.forEach((node, at) => {
+        for (const name of namesOf(node)) node.disk.lose(name);
+        const files = node.disk.mount(this.sim.cluster.clock);
+        for (const [name, bytes] of copies[at]) {
+          const file = files.open(name, { create: true });
+          file.write(0, bytes);
+          file.dataSync();
+        }
+        files.syncDirectory();
+      });
   }
 
   collect({ readsDirectories = true, unreachable = [] }: Collection = {}): ReportData {

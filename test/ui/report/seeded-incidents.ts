@@ -25,6 +25,9 @@ type Victims = readonly SimulatedNode[];
 class Stage {
   readonly injections: Injection[] = [];
   readonly idle: [number, number][] = [];
+  readonly hidden: Bounds[] = [];
+  readonly unpowered = new Set<SimulatedNode>();
+  hasChangedClock = false;
   #lastLeader = 0;
 
   constructor(
@@ -51,6 +54,10 @@ class Stage {
     };
     this.injections.push(injection);
     return injection;
+  }
+
+  beginRepairs(): void {
+    for (const each of this.injections) each.repairMs = Math.min(each.repairMs, this.cluster.nowMs);
   }
 
   /** Stops the writer for long enough that signs of life become rare, or starts it again. */
@@ -86,7 +93,11 @@ const stopping =
   (stage, victims) => {
     stage.note(kinds, victims);
     for (const node of victims) stage.sim[stop](node);
-    return () => victims.forEach((node) => void stage.sim.boot(node));
+    if (stop === "losePower") for (const node of victims) stage.unpowered.add(node);
+    return () => {
+      for (const node of victims) stage.unpowered.delete(node);
+      for (const node of victims) stage.sim.boot(node);
+    };
   };
 
 const shutdown: Fault = (stage, victims) => {
@@ -133,6 +144,33 @@ const ANY_VICTIMS: Readonly<Record<string, Fault>> = {
     stage.cluster.write(stage.random.pick([1_200, 5_000]));
     return kill(stage, victims);
   },
+  "kill, then a slow start"(stage, victims) {
+    const boot = kill(stage, victims);
+    return () => {
+      boot();
+      stage.cluster.write(stage.random.pick([40, 200]));
+      const resume = ANY_VICTIMS.freeze(stage, victims);
+      stage.cluster.write(2_200);
+      stage.beginRepairs();
+      resume();
+    };
+  },
+  rollback(stage, victims) {
+    const upgrade = shutdown(stage, victims);
+    const hideRun = stage.cluster.keepJournals(victims);
+    return () => {
+      const fromMs = stage.cluster.nowMs;
+      upgrade();
+      stage.settle(victims);
+      stage.cluster.write(stage.random.pick([3_000, 8_000]));
+      const rollBack = shutdown(stage, victims);
+      hideRun();
+      stage.beginRepairs();
+      rollBack();
+      // Only the peers can have recorded what happened meanwhile.
+      stage.hidden.push([fromMs, stage.cluster.nowMs]);
+    };
+  },
   "stalled disk"(stage, victims) {
     const endMs = stage.cluster.nowMs + stage.random.pick([1_600, 3_000, 5_000]);
     // The disk is not used until a write arrives.
@@ -173,6 +211,7 @@ const WITH_PEERS: Readonly<Record<string, Fault>> = {
   "power, with another clock afterwards"(stage, [victim]) {
     const boot = ANY_VICTIMS.power(stage, [victim]);
     return () => {
+      stage.hasChangedClock = true;
       victim.wallOffsetMs += stage.random.pick([-3_600_000, -4_000, 30_000]);
       boot();
     };
@@ -208,6 +247,22 @@ const removal: Fault = (stage, [node]) => {
   return () => {};
 };
 
+/** Loses all other nodes for good, and makes this one the only voter. */
+const recovery: Fault = (stage, [survivor]) => {
+  const others = stage.members.filter((node) => node !== survivor);
+  stage.random.pick([kill, ANY_VICTIMS.power])(stage, others);
+  return () => {
+    const boot = shutdown(stage, [survivor]);
+    const fromMs = stage.cluster.nowMs;
+    stage.cluster.write(stage.random.pick([400, 3_000]));
+    stage.cluster.recover(survivor);
+    stage.hidden.push([fromMs, stage.cluster.nowMs]);
+    stage.note(["recovered"], [survivor]);
+    stage.beginRepairs();
+    boot();
+  };
+};
+
 export interface Verdict {
   /** The false statements and omissions, each with its story. */
   readonly problems: readonly string[];
@@ -232,6 +287,7 @@ export function playIncidents(
   const stage = new Stage(cluster, random);
   const problems: string[] = [];
   const played: string[] = [];
+  let episodeMs = 0;
   const check = (data: ReportData) => {
     const story = tell(data);
     const recordedUntilMs = data.nodes.some(({ responded }) => responded) ? data.created_ms : 0;
@@ -239,9 +295,12 @@ export function playIncidents(
       ...data.nodes.map(({ transitions }) => transitions[0]?.wall_ms ?? Infinity),
     );
     const acknowledgedMs = cluster.acknowledgedMs.filter((atMs) => atMs >= recordedMs);
-    const { idle, injections } = stage;
+    const { hidden, idle, injections } = stage;
     const recorded = data.nodes.filter(({ transitions }) => transitions.length > 0);
-    const unseen: readonly Bounds[] = recorded.length > size / 2 ? idle : [[0, Infinity]];
+    const unseen: Bounds[] = recorded.length > size / 2 ? [...idle, ...hidden] : [[0, Infinity]];
+    // A majority that is silent, and refuses no connection, could be working behind a partition.
+    const silent = cluster.sim.nodes.filter((node) => node.isPaused || stage.unpowered.has(node));
+    if (silent.length > size / 2) unseen.push([episodeMs, Infinity]);
     const truth = { injections, unseen, acknowledgedMs, recordedUntilMs };
     const context = [
       `seed ${seed}: ${played.join("; ")}`,
@@ -251,13 +310,16 @@ export function playIncidents(
     if (found.length > 0) problems.push([...found, ...context].join("\n"));
     return { incidents: story.incidents.length, named: countNamed(story, truth) };
   };
+  // Only the journals of its peers reveal that a node's clock changed while it was down.
+  const collect = (isRead: boolean) =>
+    cluster.collect({ readsDirectories: isRead || stage.hasChangedClock });
   for (let episode = 1; episode <= 3; episode++) {
     const { members } = stage;
     const faults = {
       ...ANY_VICTIMS,
       ...(size > 1 && WITH_PEERS),
       ...(size > 1 && named && WITH_NAMES),
-      ...(size > 1 && episode === 3 && { removal }),
+      ...(size > 1 && episode === 3 && { removal, recovery }),
     };
     const [name, fault] = random.pick(Object.entries(faults));
     if (random.pick([false, false, true])) {
@@ -272,15 +334,17 @@ export function playIncidents(
     played.push(
       `${name} of ${victims.map(({ id }) => id)} (leader ${leader.id}) at ${cluster.nowMs}`,
     );
+    episodeMs = cluster.nowMs;
     const repair = fault(stage, victims);
     cluster.write(random.pick([400, 1_800, 2_600, 6_000]));
-    check(cluster.collect({ readsDirectories: random.pick([false, true]) }));
-    for (const each of stage.injections) each.repairMs = Math.min(each.repairMs, cluster.nowMs);
+    check(collect(random.pick([false, true])));
+    stage.beginRepairs();
     repair();
     stage.setIdle(false);
-    stage.settle(members.filter((node) => fault !== removal || node !== victims[0]));
+    const others = members.filter((node) => fault !== removal || node !== victims[0]);
+    stage.settle(fault === recovery ? victims.slice(0, 1) : others);
     for (const each of stage.injections) each.toMs = Math.min(each.toMs, cluster.nowMs);
     cluster.write(random.pick([3_200, 6_000]));
   }
-  return { ...check(cluster.collect({ readsDirectories: false })), problems };
+  return { ...check(collect(false)), problems };
 }

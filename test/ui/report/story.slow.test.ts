@@ -45,7 +45,7 @@ test("names the kill of a leader that was removed afterwards", () => {
   cluster.write(2_000);
   const story = writeStory(cluster.collect());
   expect(story.incidents[0]).toMatchObject({ kind: "killed", nodes: [leader.id] });
-  expect(story.incidents[0].text).toContain("stayed away until the removal");
+  expect(story.incidents[0].text).toContain("no recorded return before the removal");
 });
 
 test("describes several incidents in order, and leaves out those before the window", () => {
@@ -157,6 +157,130 @@ test("does not mistake a gap in the records for a crash", () => {
   const story = writeStory({ ...data, nodes, from_ms: 0 });
   expect(story.incidents).toEqual([]);
   expect(story.caveats.join()).toContain("have a gap");
+});
+
+test.each([1, 3])("shows the runs that a rollback hides as a gap (%d nodes)", (count) => {
+  const cluster = new RecordedCluster({ nodes: count });
+  const { nodes } = cluster.sim;
+  const boot = () => nodes.forEach((node) => void cluster.sim.boot(node));
+  cluster.shutDown(...nodes);
+  const hideRun = cluster.keepJournals(nodes);
+  boot();
+  cluster.write(6_000);
+  cluster.shutDown(...nodes);
+  hideRun();
+  boot();
+  cluster.write(2_000);
+  const { caveats, incidents, sentences } = writeStory(cluster.collect());
+  for (const { max_ms } of incidents.flatMap(({ outages }) => outages))
+    expect(max_ms).toBeLessThan(2_000);
+  expect(sentences.join()).toContain("do not show whether writes were available from");
+  expect(sentences.join()).not.toContain("started again");
+  expect(incidents.at(-1).has_gap).toBe(true);
+  expect(caveats.join()).toContain("The records of node 1 have a gap from");
+});
+
+test("ends an outage at the first commit, although the node stalled after its start", () => {
+  const cluster = new RecordedCluster({ nodes: 1 });
+  const { sim } = cluster;
+  cluster.shutDown(sim.node(1));
+  sim.boot(1);
+  cluster.write(120);
+  sim.pause(1);
+  cluster.write(2_400);
+  sim.resume(1);
+  cluster.write(1_000);
+  const story = writeStory(cluster.collect());
+  expect(story.incidents.map(({ to_ms }) => to_ms)).not.toContain(null);
+  expectOutageInBounds(story, cluster);
+});
+
+test("ends an outage at a write that a node has counted", () => {
+  const cluster = new RecordedCluster({ nodes: 1 });
+  const { nowMs, sim } = cluster;
+  sim.pause(1);
+  cluster.write(12_000);
+  sim.resume(1);
+  cluster.write(600);
+  const writes = { total: 1, failed: 0, errors: {} };
+  const intervals = [{ wall_ms: nowMs + 7_000, interval_ms: 5_000, writes }];
+  const data = cluster.collect();
+  const load = { intervals, slow_requests: [] } as unknown as LoadAnswer;
+  const [{ outages }] = writeStory({ ...data, nodes: [{ ...data.nodes[0], load }] }).incidents;
+  expect(outages[0].to_bounds[1]).toBeLessThan(nowMs + 7_100);
+});
+
+test("names a recovery once, and ignores what the lost nodes do afterwards", () => {
+  const cluster = new RecordedCluster();
+  const { sim } = cluster;
+  const [survivor] = sim.others(sim.leader());
+  const lost = sim.others(survivor);
+  cluster.shutDown(survivor);
+  sim.transfer(lost.find((node) => node !== sim.leader())).wait();
+  cluster.recover(survivor);
+  sim.boot(survivor);
+  cluster.write(1_000);
+  for (const node of lost) sim.kill(node);
+  cluster.write(1_000);
+  cluster.shutDown(survivor);
+  sim.boot(survivor);
+  cluster.write(1_000);
+  const story = writeStory(cluster.collect());
+  expect(kindsIn(story)).toEqual(["shutdown", "transfer", "recovered", "shutdown"]);
+  const [a, b] = lost.map(({ id }) => id);
+  expect(story.incidents[2].text).toContain(`The recovery removed nodes ${a} and ${b}.`);
+  expect(story.sentences[0]).not.toContain("had not recovered");
+});
+
+test("names a restore as one incident", () => {
+  const cluster = new RecordedCluster();
+  const data = cluster.collect();
+  const restored = { machine: "history", cause: { kind: "restored" } };
+  const nodes = data.nodes.map((node) => ({
+    ...node,
+    transitions: node.transitions.map((each, at) => (at === 1 ? { ...each, ...restored } : each)),
+  }));
+  expect(writeStory({ ...data, nodes, from_ms: 0 }).incidents).toMatchObject([
+    { kind: "restored", title: "Nodes 1, 2 and 3 started from a backup" },
+  ]);
+});
+
+test("names an expired certificate", () => {
+  const data = new RecordedCluster({ nodes: 1 }).collect();
+  const [node] = data.nodes;
+  const last = node.transitions.at(-1);
+  const expired = { ...last, seq: last.seq + 1, machine: "certificate/api", to: "expired" };
+  const nodes = [{ ...node, transitions: [...node.transitions, expired] }];
+  expect(writeStory({ ...data, nodes }).sentences[1]).toMatch(
+    /^Node 1 ran with an expired certificate for the API from .* no recorded end/,
+  );
+});
+
+test("names a demotion", () => {
+  const cluster = new RecordedCluster({ nodes: 5 });
+  const { sim } = cluster;
+  const [node] = sim.others(sim.leader());
+  sim.kill(node);
+  cluster.write(2_000);
+  sim.changeMembers({ kind: "demote", id: node.id }).wait();
+  cluster.write(400);
+  const { incidents } = writeStory(cluster.collect());
+  expect(incidents.at(-1).title).toBe(`Node ${node.id} was demoted to a learner`);
+});
+
+test("keeps a long incident in the summary, however many brief outages follow", () => {
+  const cluster = new RecordedCluster();
+  const { sim } = cluster;
+  const [follower] = sim.others(sim.leader());
+  sim.kill(follower);
+  cluster.write(3_000);
+  sim.boot(follower);
+  cluster.write(1_000);
+  for (let count = 0; count < 8; count++) {
+    sim.transfer(null).wait();
+    cluster.write(40);
+  }
+  expect(writeStory(cluster.collect()).sentences[1]).toContain("was killed");
 });
 
 test("blames the disks, not the network, when the followers' syncs hang", () => {

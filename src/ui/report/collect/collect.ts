@@ -1,5 +1,7 @@
 /** Collects the data of a report from all members and from data directories. */
 import type { ClientError, MembersAnswer, Transition } from "../../../client/index";
+import { INHERITS_FROM, relateIds } from "../../../model/cluster-id";
+import { clusterId as toClusterId } from "../../../model/types";
 import { causeOf } from "../causes";
 import type { FailedSource, NodeRecords, Omission, ReportData } from "../data";
 import { findNames } from "../names";
@@ -64,23 +66,24 @@ export async function collect(options: CollectOptions): Promise<Collected> {
   // The search may wait for silent nodes. The records are read after it and all at once, because a
   // journal that ended earlier than the others would hide how its node recovered.
   const responses = await Promise.all(contacts.map((contact) => readRecords(contact, options)));
-  const clusterId = [...responses, ...options.directories].find((one) => one.clusterId)?.clusterId;
-  const isForeign = (source: NodeReading | DirectoryReading) =>
+  const clusterId = findClusterId(responses, options.directories);
+  const isForeign = (source: NodeReading) =>
     source.clusterId !== null && source.clusterId !== clusterId;
+  const isUnrelated = (source: DirectoryReading) => !inherits(clusterId, source.clusterId);
   const ofCluster = responses.filter((one) => !isForeign(one));
   const rejected = responses.flatMap((one): FailedSource[] => {
     if (isForeign(one)) return [{ source: one.endpoint, reason: describeForeign(one) }];
     return one.isMixed ? [{ source: one.endpoint, reason: MIXED }] : [];
   });
   const unusable = options.directories.flatMap((one): FailedSource[] => {
-    if (isForeign(one)) return [{ source: one.path, reason: describeForeign(one) + ON_ITS_OWN }];
+    if (isUnrelated(one)) return [{ source: one.path, reason: describeForeign(one) + ON_ITS_OWN }];
     const reason = one.problems.join("; ") || "it has no journal";
     return one.transitions.length === 0 ? [{ source: one.path, reason }] : [];
   });
   const memberships = ofCluster.flatMap(({ members }) => members ?? []);
   const sources: Sources = {
     readings: ofCluster.filter(({ isMixed }) => !isMixed),
-    directories: options.directories.filter((one) => !isForeign(one)),
+    directories: options.directories.filter((one) => !isUnrelated(one)),
     members: memberships.toSorted((a, b) => b.index - a.index)[0] ?? null,
     failures,
     rejected,
@@ -101,13 +104,28 @@ export async function collect(options: CollectOptions): Promise<Collected> {
     to_ms: toMs,
     created_ms: createdMs,
     has_keys: options.hasKeys,
-    cluster_id: clusterId ?? null,
+    cluster_id: clusterId,
     members: sources.members,
     nodes,
     failed_sources: [...unattributed, ...unusable],
   });
   return { data, errors: failures.map(({ error }) => error) };
 }
+
+/** A directory keeps the ID from before a recovery, or the provisional ID of a restore. */
+const inherits = (own: string | null, other: string | null): boolean =>
+  own === null || other === null || INHERITS_FROM[relateIds(toClusterId(own), toClusterId(other))];
+
+/** Without a running node, it is that of the first directory, or of its latest successor. */
+const findClusterId = (
+  responses: readonly NodeReading[],
+  directories: readonly DirectoryReading[],
+): string | null =>
+  responses.find(({ clusterId }) => clusterId)?.clusterId ??
+  directories.reduce<string | null>(
+    (id, { clusterId }) => (inherits(clusterId, id) ? (clusterId ?? id) : id),
+    null,
+  );
 
 const MIXED = "several nodes respond at this address; pass each node's own in --endpoints";
 const ON_ITS_OWN = "; --offline reads it without the running nodes";

@@ -127,8 +127,8 @@ function addLimits(run: Run, runs: readonly Run[]): void {
           .filter(({ fromMs, toMs }) => fromMs <= time && time < toMs)
           .map(({ stepMs }) => ({ peer, sentMs: time - stepMs })),
       );
-    // A clock that is set back shows a time twice. The reply was not sent before the first.
-    if (reply === undefined || others.some(({ peer }) => peer !== reply.peer)) continue;
+    // A clock that is set back shows a time twice, which does not date the reply.
+    if (reply === undefined || others.length > 0) continue;
     const [{ peer, sentMs }, receivedMs] = [reply, record.wall_ms - stepOf(record, run.anchor)];
     run.limits.push({ other: peer, isUpper: true, ms: receivedMs - sentMs, atMs: receivedMs });
     peer.limits.push({ other: run, isUpper: false, ms: sentMs - receivedMs, atMs: sentMs });

@@ -94,7 +94,9 @@ function describeStart({ from_bounds: [earliestMs, latestMs], from_ms }: Inciden
     : `by ${format(latestMs)}`;
 }
 
-function describeLength({ from_ms, outages, to_ms }: Incident, all: readonly Incident[]): string {
+function describeLength(incident: Incident, all: readonly Incident[]): string {
+  const { from_ms, has_gap, outages, to_ms } = incident;
+  if (outages.length === 0 && has_gap) return "gap in the records";
   if (outages.length === 0) {
     // An outage is listed under one incident, although several can have caused it together.
     const isDuringOutage = all

@@ -126,7 +126,8 @@ export function findAbsences(records: Records, links: readonly LostLink[]): read
     const runs = records.runs(node);
     const absences = runs.flatMap((run, at) => findEnd(node, run, runs[at + 1], seen) ?? []);
     for (const link of seen.lost) {
-      const isKnown = [...runs, ...absences].some((each) =>
+      const later = runs.filter(({ toMs }) => toMs > link.start.latestMs);
+      const isKnown = [...later, ...absences].some((each) =>
         overlaps(each, { fromMs: link.fromMs, toMs: link.start.latestMs }, CLOSE_MS_MAX),
       );
       const absence = isKnown ? null : findUnrecorded(link, runs, seen);

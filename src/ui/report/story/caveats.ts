@@ -4,7 +4,7 @@ import { FLAPPING } from "../../../model/conditions";
 import { isNotable, type NodeRecords } from "../data";
 import { findGaps, splitRuns } from "../runs";
 import { formatTime, overlaps } from "./moments";
-import type { Membership, Records } from "./records";
+import { byPosition, type Records } from "./records";
 
 export function findCaveats(records: Records): readonly string[] {
   const { failed_sources, nodes } = records.data;
@@ -24,11 +24,8 @@ export function findCaveats(records: Records): readonly string[] {
 }
 
 function isMember(id: number, { memberships }: Records): boolean {
-  const { learners, voters } = memberships.reduce(
-    (newest, each) => (each.index >= newest.index ? each : newest),
-    { index: 0, voters: [id], learners: [] } as Pick<Membership, "index" | "learners" | "voters">,
-  );
-  return [...voters, ...learners].includes(id);
+  const newest = memberships.toSorted(byPosition).at(-1);
+  return newest === undefined || [...newest.voters, ...newest.learners].includes(id);
 }
 
 function aboutJournal(

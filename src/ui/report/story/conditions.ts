@@ -1,4 +1,5 @@
-/** Finds the faults that nodes record about their disks and their writes. */
+/** Finds the faults that nodes record about their disks, certificates and writes. */
+import { portLabel } from "../../../base/certificates";
 import { duration, formatBytes } from "../../../base/wording";
 import type { Transition } from "../../../client/index";
 import { FLAPPING, STALL_SAMPLE_MS } from "../../../model/conditions";
@@ -81,7 +82,18 @@ export function findConditions(records: Records): readonly Fault[] {
     title: (nodes) => `${subject} on ${records.nodes(nodes)} kept changing`,
     caveat: "a condition changed too often to be recorded, so outages in that time may be missing",
   });
+  const certificates = (["peer", "api"] as const).map(
+    (use): Condition => ({
+      kind: "certificate_expired",
+      machine: `certificate/${use}`,
+      states: ["expired"],
+      title: (nodes) =>
+        `${records.nodes(nodes)} ran with an expired certificate for the ${portLabel(use)}`,
+      caveat: "a certificate also counts as expired if its CA has expired, or a clock is wrong",
+    }),
+  );
   const conditions: readonly Condition[] = [
+    ...certificates,
     {
       kind: "slow_disk",
       machine: "disk",
@@ -89,7 +101,7 @@ export function findConditions(records: Records): readonly Fault[] {
       title: (nodes, spans) => disks(nodes, slowestSyncMs(spans) > 0 ? "slow" : "stalled"),
       detail(spans) {
         const syncMs = slowestSyncMs(spans);
-        return `: syncs ${syncMs > 0 ? `took about ${duration(syncMs)}` : "did not complete in time"}`;
+        return syncMs > 0 ? `: syncs took about ${duration(syncMs)}` : ": syncs were overdue";
       },
     },
     {

@@ -119,5 +119,5 @@ export function divide({ end, start }: Stretch, blindSpots: readonly Gap[]) {
     })
     // The moments next to a gap, such as the start of a node, are no outage of their own.
     .filter((each) => each.end.earliestMs - each.start.latestMs > (longGaps[0] ? VAGUE_MS_MIN : 0));
-  return { outages, gaps: outages.length > 0 ? longGaps : gaps };
+  return { outages, gaps: outages.length + longGaps.length > 0 ? longGaps : gaps };
 }

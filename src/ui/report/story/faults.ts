@@ -24,6 +24,9 @@ export type FaultKind =
   /** A node replaced itself, because its data was damaged or outdated. */
   | "damaged"
   | "membership"
+  | "recovered"
+  | "restored"
+  | "certificate_expired"
   | "transfer"
   /** The records do not show whether a leader kept working. */
   | "gap"
@@ -43,6 +46,8 @@ export interface Fault extends Period {
   readonly localEffect?: string;
   /** What happened at the end of the fault. They follow the sentences on its effects. */
   readonly endings?: readonly string[];
+  /** Whether it may have lasted beyond `toMs`, where the records have a gap. */
+  readonly hasGap?: boolean;
   /** What the records do not show about it. */
   readonly caveat?: string;
 }

@@ -98,7 +98,7 @@ function blame(records: Records, interruption: Interruption, faults: readonly Fa
   if (rejection !== null)
     return (rejection.kind === "disk_full" && nearest(["disk_full"], STALL_SAMPLE_MS)) || rejection;
   const resignation = causeOf(resigned, "transferring", "leaving", "no_progress", "no_quorum");
-  const wasChosen = causeOf(elected[0]?.campaign, "chosen") !== null;
+  const wasChosen = causeOf(elected?.campaign, "chosen") !== null;
   const isTransfer = resignation?.kind === "transferring" || resignation?.kind === "leaving";
   const latestMs = start.latestMs + records.clockErrorMs;
   const isPlanned = resigned ? isTransfer && resigned.wall_ms <= latestMs : wasChosen;
@@ -125,7 +125,8 @@ function blame(records: Records, interruption: Interruption, faults: readonly Fa
     nearest(ABSENT, CLOSE_MS_MAX, hitsLeader) ??
     nearest(["cut_off"], CLOSE_MS_MAX, hitsLeader) ??
     nearest([...ABSENT, "cut_off"], STALL_SAMPLE_MS, beganThen) ??
-    (isStall ? nearest(["slow_disk"], DISK_NOTICE_MS_MAX) : undefined);
+    (isStall ? nearest(["slow_disk"], DISK_NOTICE_MS_MAX) : undefined) ??
+    nearest(["recovered"], 0);
   if (cause !== undefined) return cause;
   if (outages.length === 0) return { ...own("gap", "the records have a gap"), sentences: [] };
   const symptom = blocked

@@ -40,17 +40,23 @@ const FIRST_COMMIT_MS = 100;
 /** A leader can stop working this long before its peers notice, while its memory is freed. */
 const UNNOTICED_MS_MAX = 1_000;
 
-/** Returns the tenures by ascending term. A leader that is known not to have committed has none. */
-export function findTenures(records: Records, absences: readonly Absence[]): readonly Tenure[] {
-  const led = records.ids.flatMap((id) => records.spans(id, "raft", (to) => /^leader/.test(to)));
-  const followed = records.ids.flatMap((id) =>
-    records.spans(id, "raft", (to) => to === "follower.leased", true),
-  );
+/** Returns the tenures, oldest first. A leader that is known not to have committed has none. */
+export const findTenures = (records: Records, absences: readonly Absence[]): readonly Tenure[] =>
+  [...records.recoveries, null].flatMap((_, history) => findTenuresIn(history, records, absences));
+
+function findTenuresIn(history: number, records: Records, absences: readonly Absence[]) {
+  const isOwn = ({ wall_ms }: Transition): boolean => records.historyAt(wall_ms) === history;
+  const endMs = records.recoveries[history]?.wall_ms ?? NEVER_MS;
+  const inRole = (role: RegExp): readonly Span[] =>
+    records.ids
+      .flatMap((id) => records.spans(id, "raft", (to) => role.test(to), true))
+      .filter(({ first }) => isOwn(first));
+  const [led, followed] = [inRole(/^leader/), inRole(/^follower\.leased$/)];
   const leaders = new Map([
     ...followed.map(({ first }) => [first.term, causeOf(first, "following")?.node] as const),
     ...led.map(({ first, node }) => [first.term, node] as const),
   ]);
-  const [raft, commits] = [records.all("raft"), records.all("commits")];
+  const [raft, commits] = [records.all("raft"), records.all("commits").filter(isOwn)];
   const tenures: Tenure[] = [];
   let lastCommitMs = NEVER_MS;
   for (const [term, leader] of [...leaders].sort(([a], [b]) => b - a)) {
@@ -70,10 +76,11 @@ export function findTenures(records: Records, absences: readonly Absence[]): rea
     const resigned = own ? resignation(own) : null;
     const lostQuorum = lostFollowers(records, absences, followers, { leader, start: began }, own);
     // The record of its resignation may be lost.
-    const deposed = records.of(leader, "process").find((each) => each.term > term);
-    const nextMs = Math.min(tenures[0]?.start.latestMs ?? NEVER_MS, deposed?.wall_ms ?? NEVER_MS);
-    const ledMs = own?.toMs ?? Math.max(...followers.map(({ toMs }) => toMs));
-    const noticed = lastCommit({ resigned, lostQuorum, exit: nth(exits, 1), ledMs, nextMs });
+    const deposed = records.of(leader, "process").find((each) => each.term > term && isOwn(each));
+    const nextMs = Math.min(tenures[0]?.start.latestMs ?? endMs, deposed?.wall_ms ?? NEVER_MS);
+    const ledMs = Math.max(own?.toMs ?? 0, ...followers.map(({ toMs }) => toMs));
+    const ending = { resigned, lostQuorum, exit: nth(exits, 1), ledMs, nextMs };
+    const noticed = lastCommit(ending, records);
     const isEarlier = !resigned && noticed.atMs - lastCommitMs < UNNOTICED_MS_MAX;
     const earliestMs = Math.min(noticed.earliestMs, isEarlier ? lastCommitMs : NEVER_MS);
     const stop = nth([{ ...noticed, earliestMs }, around(began.earliestMs)], 2);
@@ -195,7 +202,10 @@ interface Ending {
 }
 
 /** A leader commits until it resigns, exits or loses its quorum, whichever comes first. */
-function lastCommit({ exit, ledMs, lostQuorum, nextMs, resigned }: Ending): Moment {
+function lastCommit(
+  { exit, ledMs, lostQuorum, nextMs, resigned }: Ending,
+  { endMs }: Records,
+): Moment {
   const cause = causeOf(resigned, "transferring", "leaving", "no_progress", "no_quorum");
   const atMs = resigned?.wall_ms ?? NEVER_MS;
   const isTransfer = cause?.kind === "transferring" || cause?.kind === "leaving";
@@ -206,10 +216,11 @@ function lastCommit({ exit, ledMs, lostQuorum, nextMs, resigned }: Ending): Mome
   if (cause?.kind === "no_quorum" && lostQuorum.atMs > lastContact(resigned).latestMs)
     ends.push(lastContact(resigned));
   const stop = nth(ends, 1);
-  if (stop.atMs <= nextMs) return stop;
-  // Only the next election shows that the tenure ended.
+  if (stop.atMs !== NEVER_MS && stop.atMs <= nextMs) return stop;
+  // The records only show that it was no longer seen, or that another leader followed.
   const earliestMs = Math.min(nextMs, ledMs, lostQuorum.earliestMs, stop.earliestMs);
-  return { atMs: earliestMs, earliestMs, latestMs: nextMs };
+  if (nextMs === NEVER_MS && ledMs > endMs - VAGUE_MS_MIN) return { ...NEVER, earliestMs };
+  return { atMs: earliestMs, earliestMs, latestMs: Math.min(nextMs, endMs) };
 }
 
 /** Earlier releases record a shutdown only up to this long after its transfer of leadership. */

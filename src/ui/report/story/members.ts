@@ -1,11 +1,11 @@
-/** Finds the members that were added, removed or replaced. */
-import type { TransitionCause } from "../../../model/causes";
+/** Finds the changes of the membership, and the recoveries and restores. */
+import { describeCause, OWN_VOICE, type TransitionCause } from "../../../model/causes";
 import { causeOf } from "../causes";
 import { peerOf } from "../runs";
 import type { Fault } from "./faults";
 import { subjectOf, type Tenure } from "./leaders";
 import { around, cover, formatTime, groupOverlapping, instant, NEVER_MS } from "./moments";
-import type { Records } from "./records";
+import { byPosition, type Records } from "./records";
 
 export interface MemberChange {
   readonly node: number;
@@ -13,45 +13,60 @@ export interface MemberChange {
   readonly index: number;
   /** When a node first had the entry. It takes effect then, and is known to have committed. */
   readonly atMs: number;
+  /** False if only a follower recorded it, which may have received the entry late. */
+  readonly isDated: boolean;
+  readonly isRecovery: boolean;
 }
 
 const CHANGES = {
   added: "was added to the cluster",
   promoted: "became a voter",
+  demoted: "was demoted to a learner",
   removed: "was removed from the cluster",
 } as const;
 
 /** Changes that follow each other within this time are one incident. */
 const TOGETHER_MS_MAX = 5_000;
 
-export function findMemberChanges({ memberships }: Records): readonly MemberChange[] {
+export function findMemberChanges(records: Records): readonly MemberChange[] {
+  const { memberships } = records;
   const committed = memberships.filter(({ record }) => record.to === "settled");
-  const entries = [...new Map(committed.map((each) => [each.index, each])).values()];
-  return entries
-    .sort((a, b) => a.index - b.index)
-    .flatMap(({ index, learners, voters }, at) => {
-      const before = entries[at - 1];
-      const { record } =
-        memberships.find((each) => each.index === index && `${each.voters}` === `${voters}`) ?? {};
-      // A node that starts reports its membership, which does not date the change.
-      if (before === undefined || !record?.from) return [];
-      const was = [...before.voters, ...before.learners];
-      // A new member replays the entries from before its time.
-      if (!was.includes(record.node)) return [];
-      const changed = (
-        change: MemberChange["change"],
-        ids: readonly number[],
-        except: readonly number[],
-      ) =>
-        ids
-          .filter((id) => !except.includes(id))
-          .map((node) => ({ node, change, index, atMs: record.wall_ms }));
-      return [
-        ...changed("removed", was, [...voters, ...learners]),
-        ...changed("added", learners, was),
-        ...changed("promoted", voters, before.voters),
-      ];
-    });
+  const entries = [
+    ...new Map(committed.map((each) => [`${each.history} ${each.index}`, each])).values(),
+  ];
+  return entries.sort(byPosition).flatMap((entry, at) => {
+    const [{ history, index, learners, voters }, before] = [entry, entries[at - 1]];
+    const copies = memberships
+      .filter((each) => byPosition(each, entry) === 0 && `${each.voters}` === `${voters}`)
+      .map(({ record }) => record);
+    const [record] = copies;
+    if (before === undefined || record === undefined) return [];
+    const isRecovery = history > before.history;
+    // A node that starts reports its membership, which does not date the change.
+    if (record.from === null && !isRecovery) return [];
+    const facts = { index, isRecovery, isDated: copies.some((one) => records.isByLeader(one)) };
+    const was = [...before.voters, ...before.learners];
+    // A new member replays the entries from before its time.
+    if (!was.includes(record.node)) return [];
+    const changed = (
+      change: MemberChange["change"],
+      ids: readonly number[],
+      except: readonly number[],
+    ) =>
+      ids
+        .filter((id) => !except.includes(id))
+        .map((node) => ({ node, change, atMs: record.wall_ms, ...facts }));
+    return [
+      ...changed("removed", was, [...voters, ...learners]),
+      ...changed("added", learners, was),
+      ...changed("promoted", voters, before.voters),
+      ...changed(
+        "demoted",
+        learners.filter((id) => before.voters.includes(id)),
+        [],
+      ),
+    ];
+  });
 }
 
 export function describeMembers(
@@ -66,14 +81,17 @@ export function describeMembers(
   const additions = changes.filter(
     ({ change, node }) => change === "added" && successors.has(node),
   );
-  const isReplacing = ({ change, index, node }: MemberChange): boolean =>
-    additions.some((each) => each.index === index || (each.node === node && change === "promoted"));
+  const isReplacing = (change: MemberChange): boolean =>
+    additions.some(
+      ({ index, node }) => index === change.index || findPromotion(node, changes) === change,
+    );
   const others = changes
-    .filter((each) => !isReplacing(each))
+    .filter((each) => !isReplacing(each) && !each.isRecovery)
     .map((each) => ({ ...each, ...instant(each.atMs), start: around(each.atMs) }));
   const describe = (change: (typeof others)[number]): string =>
     `${subjectOf(records, tenures, [change]).subject} ${CHANGES[change.change]}`;
   return [
+    ...describeOrigins(records, changes),
     ...additions.map((each) =>
       describeReplacement(records, each, successors.get(each.node), changes),
     ),
@@ -85,10 +103,49 @@ export function describeMembers(
         ...cover(group),
         start: group[0].start,
         title: nodes.length === 1 ? describe(group[0]) : "the members changed",
-        sentences: group.map((each) => `${describe(each)} at ${formatTime(each.atMs)}`),
+        sentences: group.map((each) => `${describe(each)} ${formatChange(each)}`),
       };
     }),
   ];
+}
+
+const formatChange = ({ atMs, isDated }: MemberChange): string =>
+  `${isDated ? "at" : "by"} ${formatTime(atMs)}`;
+
+const findPromotion = (id: number, changes: readonly MemberChange[]): MemberChange | undefined =>
+  changes.find(({ change, node }) => node === id && change === "promoted");
+
+function describeOrigins(records: Records, changes: readonly MemberChange[]): readonly Fault[] {
+  const starts = records.all("history").flatMap((record) => {
+    const cause = causeOf(record, "recovered", "restored");
+    return cause ? [{ cause, node: record.node, ...instant(record.wall_ms) }] : [];
+  });
+  const restores = starts.filter(({ cause }) => cause.kind === "restored");
+  const recoveries = starts.filter((each) => !restores.includes(each));
+  const groups = [...groupOverlapping(restores, TOGETHER_MS_MAX), ...groupOverlapping(recoveries)];
+  return groups.map((group): Fault => {
+    const [[{ cause, fromMs }], nodes] = [group, group.map(({ node }) => node)];
+    const describe = (ids: readonly number[]): string =>
+      describeCause(cause, { ...OWN_VOICE, self: records.nodes(ids) });
+    const removed = changes
+      .filter(({ change, isRecovery }) => isRecovery && change === "removed")
+      .filter(({ atMs }) => records.historyAt(atMs) === records.historyAt(fromMs))
+      .map(({ node }) => node);
+    return {
+      kind: cause.kind,
+      nodes,
+      ...cover(group),
+      start: around(fromMs),
+      title: describe(nodes),
+      sentences: [
+        ...group.map((each) => `${describe([each.node])} at ${formatTime(each.fromMs)}`),
+        ...(cause.kind === "recovered" && removed.length > 0
+          ? [`the recovery removed ${records.nodes(removed)}`]
+          : []),
+      ],
+      caveat: "the records do not show whether a recovery or a restore has lost writes",
+    };
+  });
 }
 
 const ADMISSIONS: Readonly<Record<TransitionCause<"admitted">["code"], string>> = {
@@ -100,10 +157,11 @@ const ADMISSIONS: Readonly<Record<TransitionCause<"admitted">["code"], string>> 
 
 function describeReplacement(
   records: Records,
-  { atMs, node }: MemberChange,
+  addition: MemberChange,
   oldId: number | undefined,
   changes: readonly MemberChange[],
 ): Fault {
+  const { atMs, node } = addition;
   const [admitted] = records
     .of(node, "enrollment")
     .flatMap((each) => causeOf(each, "admitted") ?? []);
@@ -111,7 +169,7 @@ function describeReplacement(
   const isKnown = admitted !== undefined && Object.hasOwn(ADMISSIONS, admitted.code);
   const action = isKnown ? ADMISSIONS[admitted.code] : "was replaced with a new data directory";
   const title = `${records.nodes([node])} ${action}`;
-  const votingMs = changes.find((each) => each.node === node && each.change === "promoted")?.atMs;
+  const votingMs = findPromotion(node, changes)?.atMs;
   const isDamaged = admitted?.code === "damaged" || admitted?.code === "outdated";
   return {
     kind: isDamaged ? "damaged" : "disk_replaced",
@@ -120,7 +178,7 @@ function describeReplacement(
     start: around(atMs),
     fromMs: atMs,
     toMs: votingMs ?? NEVER_MS,
-    sentences: [`${title} at ${formatTime(atMs)}: its ID changed from ${oldId} to ${node}`],
+    sentences: [`${title} ${formatChange(addition)}: its ID changed from ${oldId} to ${node}`],
     endings: [
       votingMs === undefined
         ? "it had not become a voter by the end of the records"

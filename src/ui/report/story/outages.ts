@@ -35,8 +35,8 @@ interface Lapse extends Period, Stretch {
   readonly scope: "all" | "additions";
   /** The leader at the start. */
   readonly before: Tenure;
-  /** The leaders that were elected during it. */
-  readonly elected: readonly Tenure[];
+  /** The leader whose election ended it. */
+  readonly elected: Tenure | null;
   /** The state of the machine `writes` that shows it, or null if there was no working leader. */
   readonly blocked: Span | null;
 }
@@ -88,7 +88,7 @@ export function findInterruptions(
       toMs: Math.max(start.atMs, end.atMs),
       before,
       scope: "all",
-      elected: [],
+      elected: null,
       blocked: null,
     });
     const pauses = findBlockingLosses(records, before, absences).map(({ start, toMs }) => {
@@ -106,13 +106,17 @@ export function findInterruptions(
     if (before.stop.atMs === NEVER_MS) return [...pauses, ...blocks];
     const next = tenures[at + 1];
     const gap = during(before.stop, next?.start ?? NEVER);
-    return [...pauses, ...blocks, { ...gap, elected: next ? [next] : [] }];
+    return [...pauses, ...blocks, { ...gap, elected: next ?? null }];
   });
   const [commits, blindSpots] = [findCommits(records), findBlindSpots(records, absences)];
-  const total = groupOverlapping(
-    found.filter(({ scope }) => scope === "all"),
-    1,
-  ).map((group): Interruption => {
+  // The first commit of a tenure separates its lapses from those before it.
+  const groups = tenures.flatMap((tenure) =>
+    groupOverlapping(
+      found.filter(({ before, scope }) => before === tenure && scope === "all"),
+      1,
+    ),
+  );
+  const total = groups.map((group): Interruption => {
     const lapse = merge(group);
     const end = endByCommit(lapse, commits);
     // A leader that went on in its term shows that there was no other one.
@@ -229,7 +233,7 @@ function merge(group: readonly [Lapse, ...Lapse[]]): Lapse {
     start,
     end,
     toMs: Math.max(start.atMs, end.atMs),
-    elected: group.flatMap(({ elected }) => elected),
+    elected: group.find(({ elected }) => elected)?.elected ?? null,
   };
 }
 
@@ -279,10 +283,14 @@ export const EFFECTS: Readonly<Record<Outage["scope"], string>> = {
   additions: "writes that add data were rejected",
 };
 
-const describeGap = ({ fromMs, nodes, toMs }: Gap, records: Records): string =>
-  `the records of ${records.nodes(nodes)} have a gap from ${formatTime(fromMs)} ` +
-  `${toMs === NEVER_MS ? "on" : `to ${formatTime(toMs)}`}, so they do not show whether writes ` +
-  "were available then";
+function describeGap({ fromMs, nodes, toMs }: Gap, records: Records): string {
+  const [from, to] = [formatTime(fromMs), toMs === NEVER_MS ? "on" : `to ${formatTime(toMs)}`];
+  return (
+    "the records do not show whether writes were available " +
+    `${to.endsWith(from) ? `at ${from}` : `from ${from} ${to}`}, ` +
+    `because those of ${records.nodes(nodes)} have a gap`
+  );
+}
 
 /** Returns the sentences on the outages and the gaps, oldest first. */
 export function describeEffects(

@@ -33,10 +33,16 @@ export interface Span extends Period {
 /** One node's record of a configuration entry. */
 export interface Membership {
   readonly record: Transition;
+  /** The number of recoveries before it. */
+  readonly history: number;
   readonly index: number;
   readonly voters: readonly number[];
   readonly learners: readonly number[];
 }
+
+/** A recovery can go back to an index that the lost nodes have used. */
+export const byPosition = (a: Membership, b: Membership): number =>
+  a.history - b.history || a.index - b.index;
 
 export const quorumOf = (voters: readonly number[]): number => Math.floor(voters.length / 2) + 1;
 
@@ -47,13 +53,25 @@ export class Records {
   readonly clockErrorMs: number;
   /** Oldest first. */
   readonly memberships: readonly Membership[];
+  /** The first start after each `balsa recover`, oldest first. */
+  readonly recoveries: readonly Transition[];
   readonly #runs = new Map<number, readonly Run[]>();
   readonly #names: ReadonlyMap<number, string>;
 
   constructor(readonly data: ReportData) {
     const { created_ms, from_ms, nodes } = data;
-    for (const { id, responded, transitions } of nodes)
-      this.#runs.set(id, readRuns(transitions, responded));
+    this.recoveries = nodes
+      .flatMap(({ transitions }) => transitions.filter((each) => causeOf(each, "recovered")))
+      .sort((a, b) => a.wall_ms - b.wall_ms);
+    for (const { id, responded, transitions } of nodes) {
+      // What a node did after a recovery had removed it belongs to another cluster.
+      const removal = this.recoveries.find(
+        ({ node, wall_ms }) =>
+          !responded && node !== id && wall_ms > (transitions[0]?.wall_ms ?? 0),
+      );
+      const own = transitions.filter(({ wall_ms }) => wall_ms < (removal?.wall_ms ?? NEVER_MS));
+      this.#runs.set(id, readRuns(own, responded));
+    }
     const errorsMs = nodes.map(({ clock, corrections }) => {
       const recent = corrections.filter(({ until_ms }) => until_ms >= from_ms);
       const correctionMs = Math.max(0, ...recent.map((each) => each.uncertainty_ms));
@@ -69,7 +87,8 @@ export class Records {
     this.#names = findNames(nodes);
     this.memberships = this.all("membership").flatMap((record) => {
       const { learners = [], nodes: voters = [] } = causeOf(record, "members") ?? {};
-      return voters.length > 0 ? [{ record, index: record.index ?? 0, voters, learners }] : [];
+      const position = { history: this.historyAt(record.wall_ms), index: record.index ?? 0 };
+      return voters.length > 0 ? [{ record, ...position, voters, learners }] : [];
     });
   }
 
@@ -91,6 +110,11 @@ export class Records {
 
   runs(id: number): readonly Run[] {
     return this.#runs.get(id) ?? [];
+  }
+
+  /** Returns the number of recoveries up to a time. Terms compare only between two of them. */
+  historyAt(atMs: number): number {
+    return this.recoveries.filter(({ wall_ms }) => wall_ms <= atMs).length;
   }
 
   /** Whether a node was the leader when it made a record. */
@@ -149,7 +173,7 @@ export class Records {
     let newest: Membership | undefined;
     for (const each of this.memberships) {
       if (each.record.wall_ms > atMs && newest !== undefined) break;
-      if (each.index >= (newest?.index ?? 0)) newest = each;
+      if (newest === undefined || byPosition(each, newest) >= 0) newest = each;
     }
     if (newest !== undefined) return newest.voters;
     const voters = this.data.members?.members.filter(({ state }) => state === "voter");

@@ -56,7 +56,8 @@ export function describeStops(
     if (removal && removal.atMs < toMs) {
       const isReplaced = changes.some((each) => each !== removal && each.index === removal.index);
       const change = isReplaced ? "replacement" : "removal";
-      return `stayed away until the ${change} at ${formatTime(removal.atMs)}`;
+      const event = removal.isRecovery ? "recovery" : change;
+      return `had no recorded return before the ${event} at ${formatTime(removal.atMs)}`;
     }
     if (toMs === NEVER_MS) return "had no recorded return";
     if (ending === "gap") return "ran again at a time that the records do not show";
@@ -87,8 +88,9 @@ export function describeStops(
         ? "stopped to apply for membership again"
         : TITLES[kind].replace("WAS", group.length === 1 ? "was" : "were");
     const when = formatMoment(start);
+    const later = kind === "exited" ? kind : verb;
     const opening = group.some(({ mayHaveHung }) => mayHaveHung)
-      ? `${subject} stopped responding ${when}, and ${kind === "exited" ? kind : verb} then or later`
+      ? `${subject} stopped responding ${when}, and ${later} then or later`
       : `${subject} ${verb} ${when}${kind === "failed" ? `: ${exit?.reason}` : ""}`;
     const endings = Map.groupBy(
       group.toSorted((a, b) => ascending(a.toMs, b.toMs)),
@@ -102,6 +104,7 @@ export function describeStops(
       title: `${subject} ${verb}`,
       toMs: Math.max(...group.map((each) => Math.min(each.toMs, removedMs(each)))),
       sentences: [opening],
+      hasGap: group.some(({ ending }) => ending === "gap"),
       endings: [...endings].map(
         ([ending, own]) => `${records.nodes(own.map(({ node }) => node))} ${ending}`,
       ),

@@ -50,11 +50,12 @@ export interface Incident {
   readonly title: string;
   readonly text: string;
   readonly outages: readonly Outage[];
+  /** Whether a gap in the records may hide its end or an outage. */
+  readonly has_gap: boolean;
 }
 
 const INCIDENTS_SHOWN_MAX = 6;
 const TITLES_IN_SUMMARY_MAX = 3;
-const ELECTIONS_SHOWN_MAX = 2;
 
 const capitalize = (text: string): string => text.charAt(0).toUpperCase() + text.slice(1);
 const write = (clauses: readonly string[]): string =>
@@ -79,6 +80,7 @@ export function writeStory(data: ReportData): Story {
       title: capitalize(title),
       text: write(describeIncident(each, records)),
       outages: outagesOf(each, records),
+      has_gap: each.fault.hasGap === true || each.interruptions.some(({ gaps }) => gaps.length > 0),
     };
   });
   const shown = mostSerious(incidents, window);
@@ -112,14 +114,17 @@ const outagesOf = ({ interruptions }: FaultWithEffects, records: Records): reado
 const outageMs = ({ outages }: Incident): number =>
   outages.reduce((total, { estimate_ms }) => total + estimate_ms, 0);
 
-/** Keeps the longest incidents, and the one with the longest outage, in their order. */
+/** Keeps the longest incidents, the longest outage, and whatever can have lost writes. */
 function mostSerious(incidents: readonly Incident[], window: Period): readonly Incident[] {
   const lengthMs = ({ from_ms, to_ms }: Incident): number =>
     Math.min(to_ms ?? NEVER_MS, window.toMs) - Math.max(from_ms, window.fromMs);
   const rank = (size: (incident: Incident) => number): readonly Incident[] =>
     incidents.toSorted((a, b) => size(b) - size(a) || b.from_ms - a.from_ms);
   const kept = [...rank(lengthMs).slice(0, INCIDENTS_SHOWN_MAX), rank(outageMs)[0]];
-  return incidents.filter((incident) => kept.includes(incident));
+  return incidents.filter(
+    (incident) =>
+      kept.includes(incident) || incident.kind === "recovered" || incident.kind === "restored",
+  );
 }
 
 const affectsLatency = (kind: FaultKind): boolean => kind === "slow_disk" || kind === "overload";
@@ -133,7 +138,7 @@ function affectedPeriod(incident: FaultWithEffects): Period | null {
 }
 
 function summarize(records: Records, found: readonly FaultWithEffects[]): readonly string[] {
-  const gaps = found.flatMap(({ interruptions }) => interruptions.flatMap((each) => each.gaps));
+  const hasGap = found.flatMap((each) => each.interruptions).some(({ gaps }) => gaps.length > 0);
   const outages = found.flatMap((each) => outagesOf(each, records));
   const titles = found.map(({ fault }) => fault.title);
   const isBrief = titles.length <= TITLES_IN_SUMMARY_MAX;
@@ -146,13 +151,12 @@ function summarize(records: Records, found: readonly FaultWithEffects[]): readon
       ? ", and had not recovered by the end of the records"
       : "";
     const minMs = own.reduce((total, { min_ms }) => total + min_ms, 0);
-    const length =
-      gaps.length > 0 && minMs > 0 ? `at least ${duration(minMs)}` : formatOutageLength(own);
+    const length = hasGap && minMs > 0 ? `at least ${duration(minMs)}` : formatOutageLength(own);
     return [`${EFFECTS[scope]} ${times} ${length}${ongoing}`];
   });
   const isUnstable = found.some(({ fault }) => fault.kind === "unstable");
   const doubt = "the records are incomplete, so an outage of writes may be missing";
-  const isComplete = gaps.length === 0 && !isUnstable;
+  const isComplete = !hasGap && !isUnstable;
   const strained = found.filter(({ fault }) => affectsLatency(fault.kind));
   const slowestMs = Math.max(
     0,
@@ -224,7 +228,7 @@ function describeIncident(incident: FaultWithEffects, records: Records): readonl
     return [
       ...describeQuorum(interruption, records),
       ...describeEffects(interruption, records),
-      ...describeElections(elected, records),
+      ...(elected ? [describeElection(elected, records)] : []),
       ...unelected,
     ];
   });
@@ -244,26 +248,20 @@ function describeIncident(incident: FaultWithEffects, records: Records): readonl
 }
 
 function describeQuorum({ missing }: Interruption, records: Records): readonly string[] {
-  const absent = `${records.nodes(missing)} ${new Set(missing).size === 1 ? "was" : "were"} not working`;
+  const verb = new Set(missing).size === 1 ? "was" : "were";
+  const absent = `${records.nodes(missing)} ${verb} down or frozen`;
   return missing.length > 0 ? [`for a time, ${absent}, so there was no quorum`] : [];
 }
 
-function describeElections(elected: readonly Tenure[], records: Records): readonly string[] {
-  const shown = elected.length > ELECTIONS_SHOWN_MAX ? elected.slice(-1) : elected;
-  const skipped = elected.length - shown.length;
-  return [
-    ...(skipped > 0 ? [`${skipped} leaders were elected before the last one`] : []),
-    ...shown.map(({ campaign, leader, term, won }) => {
-      const voters = causeOf(won, "won")?.nodes;
-      const by = voters ? ` by ${records.nodes(voters)}` : "";
-      const cause = causeOf(campaign, "no_connection", "no_contact", "only_voter");
-      const why = causeOf(campaign, "chosen")
-        ? "leadership was transferred to it"
-        : cause && describeCause(cause, { ...records.voiceOf(leader), self: "it" });
-      const election = `${records.nodes([leader])} was elected in term ${term}${by}`;
-      return why ? `${election}, because ${why}` : election;
-    }),
-  ];
+function describeElection({ campaign, leader, term, won }: Tenure, records: Records): string {
+  const voters = causeOf(won, "won")?.nodes;
+  const by = voters ? ` by ${records.nodes(voters)}` : "";
+  const cause = causeOf(campaign, "no_connection", "no_contact", "only_voter");
+  const why = causeOf(campaign, "chosen")
+    ? "leadership was transferred to it"
+    : cause && describeCause(cause, { ...records.voiceOf(leader), self: "it" });
+  const election = `${records.nodes([leader])} was elected in term ${term}${by}`;
+  return why ? `${election}, because ${why}` : election;
 }
 
 function caveatsOf(incident: FaultWithEffects, data: ReportData): readonly string[] {
@@ -278,8 +276,7 @@ function caveatsOf(incident: FaultWithEffects, data: ReportData): readonly strin
           "so that outage may not have affected any client"
       : null;
   });
-  const hasElection =
-    interruptions.some(({ elected }) => elected.length > 0) && fault.kind !== "transfer";
+  const hasElection = interruptions.some(({ elected }) => elected) && fault.kind !== "transfer";
   const ofClients =
     "an outage is the time in which the cluster could not commit: a client of the " +
     "failed node may have waited longer, and requests that reached no running node are " +
