@@ -214,6 +214,7 @@ const isFirstOfRound = (
   { round, term }: AppendEntries,
 ) => term > currentTerm || (term === currentTerm && round > leaderRound);
 
+/** The peer passes the error on to its client, so the detail must not say "this node". */
 const failed = (error: RequestError): PeerResponse => ({
   type: "failed",
   code: error.code,

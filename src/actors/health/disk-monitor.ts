@@ -72,8 +72,10 @@ export class DiskMonitor implements Module {
     if (host.context.fullDisks.size === 0) return null;
     if (!log.isFull && quorumHasFreeSpace(host.context)) return null;
     const { onFullDisk } = getSpaceRules(command);
-    if (log.isFull)
-      return onFullDisk && this.#mayBufferDelete(bytes) ? null : outOfSpace(DISK_FULL);
+    if (log.isFull) {
+      if (onFullDisk && this.#mayBufferDelete(bytes)) return null;
+      return outOfSpace(`the disk of node ${host.context.id} is completely full`);
+    }
     return onFullDisk ? null : outOfSpace(`${QUORUM_LOW_ON_SPACE}; deletes still work`);
   }
 

@@ -42,10 +42,8 @@ export class Transfers extends LeaderRequests<TransferRequest, NodeId> {
     for (const pending of this.#inProgress) {
       if (!isLeader && leaderId !== null) this.settle(pending, leaderId);
       if (isLeader && transferTo === null) {
-        this.settle(
-          pending,
-          membershipConflict("no other node took over: this node remains the leader", true),
-        );
+        const detail = `no other node took over: node ${leaderId} remains the leader`;
+        this.settle(pending, membershipConflict(detail, true));
       }
     }
     this.flushSoon();

@@ -5,8 +5,6 @@ import type { NodeId } from "../../model/types";
 import { type Pending, type QueuedRequest, RequestQueue } from "./request-queue";
 import { sentAt } from "./request-timings";
 
-type Failure = Extract<PeerResponse, { type: "failed" }>;
-
 export abstract class LeaderRequests<
   Request extends QueuedRequest<Result>,
   Result,
@@ -23,7 +21,7 @@ export abstract class LeaderRequests<
     const stages = sentAt(clock.nowMs(), { isForwarded: true });
     for (const pending of this.waiting) {
       const timeoutMs = Math.max(1, pending.dueMs - stages.sentMs);
-      const end = (response: PeerResponse | null) => this.#onResponse(pending, leader, response);
+      const end = (response: PeerResponse | null) => this.#onResponse(pending, response);
       const request = this.toPeer(pending.request, leader);
       if (!requests.send(leader, request, { timeoutMs, end })) break;
       pending.stages = stages;
@@ -37,9 +35,9 @@ export abstract class LeaderRequests<
     this.retryLater();
   }
 
-  #onResponse(pending: Pending<Request>, leader: NodeId, response: PeerResponse | null): void {
+  #onResponse(pending: Pending<Request>, response: PeerResponse | null): void {
     if (response === null) this.#onNoResponse(pending);
-    else if (response.type === "failed") this.#onFailed(pending, leader, response);
+    else if (response.type === "failed") this.#onFailed(pending, response);
     else {
       const result = this.fromPeer(response);
       if (result !== undefined) this.settle(pending, result);
@@ -53,15 +51,12 @@ export abstract class LeaderRequests<
     else this.settle(pending, outcomeUnknown("the leader was lost before it responded"));
   }
 
-  #onFailed(pending: Pending<Request>, leader: NodeId, { code, facts }: Failure): void {
+  #onFailed(pending: Pending<Request>, failure: Extract<PeerResponse, { type: "failed" }>): void {
+    const { code, facts } = failure;
     const isForAnotherLeader = code === "no_leader" || code === "shutting_down";
     // A retry can be refused because the first attempt is still in progress.
     const isTransient = isForAnotherLeader || (pending.isInDoubt && facts.retryable);
     if (facts.outcome === "not_applied" && isTransient) this.tryAgain(pending);
-    else {
-      // The client would take the leader's "this node" for the node that it has called.
-      const detail = facts.detail.replaceAll("this node", `node ${leader}`);
-      this.settle(pending, new RequestError(code, { ...facts, detail }));
-    }
+    else this.settle(pending, new RequestError(code, facts));
   }
 }

@@ -96,7 +96,7 @@ export abstract class RequestQueue<Request extends QueuedRequest<Result>, Result
     this.parts = parts;
     this.#unsentOutcome = unsentOutcome;
     this.#pendingMax = pendingMax;
-    this.overloaded = overloaded(`${pendingMax} ${noun} are in flight on this node`, unsentOutcome);
+    this.overloaded = overloaded(`too many ${noun} are in flight (${pendingMax})`, unsentOutcome);
     this.batcher = new Batcher({
       clock: parts.clock,
       delayMsMax: parts.limits.batchDelayMsMax,

@@ -196,7 +196,7 @@ export class Proposals extends LeaderRequests<Proposal, CommandResult> {
    * one are committed, but their results are unknown.
    */
   onInstalled({ lastIndex }: SnapshotInfo): void {
-    const result = outcomeUnknown("this node installed a snapshot before it applied the write");
+    const result = outcomeUnknown("a former leader replaced the write's entry with a snapshot");
     this.#settleAppended(result, (at) => at <= lastIndex);
   }
 
