@@ -89,6 +89,11 @@ export const REQUEST_ERROR_CODES = [
    * No leader was available within the timeout, usually because the cluster has lost its quorum.
    */
   "no_leader",
+  /**
+   * `/readyz` found that the node has a leader but is not ready. `detail` gives the reason.
+   * @outcome `null`, because only reads fail with it
+   */
+  "not_ready",
   /** The node is stopping. Use another node. */
   "shutting_down",
   /**

@@ -10,6 +10,7 @@ const FAILURES: ReadonlySet<string> = new Set<RequestErrorCode>([
   "internal",
   "not_enabled",
   "no_leader",
+  "not_ready",
   "shutting_down",
   "outcome_unknown",
   "timeout",

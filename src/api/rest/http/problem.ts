@@ -25,6 +25,7 @@ const KINDS: Readonly<Record<RequestErrorCode, ProblemKind>> = {
   lease_not_found: { status: 404, title: "No such lease" },
   lock_held: { status: 409, title: "Lock is held" },
   method_not_allowed: { status: 405, title: "Method not allowed" },
+  not_ready: { status: 503, title: "Not ready" },
   not_enabled: { status: 503, title: "Not enabled yet" },
   compacted: { status: 410, title: "Compacted" },
   precondition_failed: { status: 412, title: "The condition does not hold" },

@@ -1,6 +1,6 @@
 /** Routes for monitoring: liveness, readiness and metrics. */
 import { Elysia } from "elysia";
-import { noLeader } from "../../../model/errors";
+import { RequestError } from "../../../model/errors";
 import { METRICS_CONTENT_TYPE, renderMetrics } from "../../../observe/metric-text";
 import type { Service } from "../../service/service";
 import type { Replies } from "../http/replies";
@@ -19,9 +19,11 @@ export const healthRoutes = (service: Service, replies: Replies) =>
     .get(
       "/readyz",
       () => {
-        const reason = service.node.status.notReadyReason();
-        if (reason !== null) throw noLeader(reason, null);
-        return replies.json(responseJson(ReadyAnswer, { ready: true }));
+        const { status } = service.node;
+        const detail = status.notReadyReason();
+        if (detail === null) return replies.json(responseJson(ReadyAnswer, { ready: true }));
+        const code = status.vitals().leaderId === null ? "no_leader" : "not_ready";
+        throw new RequestError(code, { detail, outcome: null, retryable: true });
       },
       {
         query: NoQuery,

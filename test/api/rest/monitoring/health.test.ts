@@ -1,4 +1,5 @@
 import { describe, expect, test } from "bun:test";
+import { inspect } from "../../../support/inspect";
 import { testApi } from "../test-api";
 
 describe("health probes", () => {
@@ -19,6 +20,15 @@ describe("health probes", () => {
       code: "no_leader",
       retryable: true,
       outcome: null,
+    });
+  });
+  test("an unready node that has a leader does not report no_leader", async () => {
+    const { send, node } = testApi({ nodes: 3 });
+    node.cluster.act(() => inspect(node.simulated).host.step({ type: "disk.hung" }));
+    expect((await send("GET", "/readyz")).json()).toMatchObject({
+      status: 503,
+      code: "not_ready",
+      detail: expect.stringContaining("the disk of this node hangs"),
     });
   });
   test("a stopping node serves only /livez", async () => {
