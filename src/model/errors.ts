@@ -166,6 +166,15 @@ export const refused = (
 ) => new RequestError(code, { detail, outcome: "not_applied", retryable: false, ...facts });
 /** The request is invalid. `detail` names the invalid part. */
 export const invalidRequest = (detail: string) => refused("invalid_request", detail);
+/** A body that is not JSON, or lacks a required field. Only the former has `malformedText`. */
+export class BodyError extends RequestError {
+  constructor(
+    detail: string,
+    readonly malformedText?: string,
+  ) {
+    super("invalid_request", { detail, outcome: "not_applied", retryable: false });
+  }
+}
 /** Marks an error as `not_applied`, for a write that failed before it was proposed. */
 export const asNotApplied = ({ code, facts }: RequestError): RequestError =>
   new RequestError(code, { ...facts, outcome: "not_applied" });

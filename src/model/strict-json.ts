@@ -5,7 +5,7 @@
 
 import { describeJsonError, describePosition, findRepeatedName } from "../base/json/errors";
 import { type JsonLayout, scanJsonLayout } from "../base/json/parts";
-import { invalidRequest, refused } from "./errors";
+import { BodyError, invalidRequest, refused } from "./errors";
 import { JSON_DEPTH_MAX, TXN_BYTES_MAX } from "./limits";
 
 export type JsonTree =
@@ -82,7 +82,7 @@ function parse(text: string): JsonTree {
   try {
     return JSON.parse(text);
   } catch (error) {
-    throw invalidRequest(`the body is not JSON: ${describeJsonError(text) ?? error}`);
+    throw new BodyError(`the body is not JSON: ${describeJsonError(text) ?? error}`, text);
   }
 }
 

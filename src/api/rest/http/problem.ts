@@ -2,6 +2,7 @@
 
 import { ValueErrorType } from "@sinclair/typebox/errors";
 import {
+  BodyError,
   invalidRequest,
   RequestError,
   type RequestErrorCode,
@@ -110,7 +111,7 @@ interface ValidationFailure {
 export function schemaError(failure: ValidationFailure): RequestError {
   const { path = "", message = "invalid value", type } = failure.valueError ?? {};
   if (type === ValueErrorType.ObjectRequiredProperty && failure.type !== "query") {
-    return invalidRequest(`${failure.type}: the required field "${path.slice(1)}" is missing`);
+    return new BodyError(`${failure.type}: the required field "${path.slice(1)}" is missing`);
   }
   const customMessage = failure.customError ?? failure.valueError?.schema?.error;
   if (typeof customMessage === "string") return invalidRequest(customMessage);
@@ -118,19 +119,17 @@ export function schemaError(failure: ValidationFailure): RequestError {
   return invalidRequest(`${part}: ${message.charAt(0).toLowerCase()}${message.slice(1)}`);
 }
 
-/** The errors of a caller who may not know what the body should look like. */
-const NEEDS_EXAMPLE = /^the body is not JSON|: the required field ".*" is missing$/;
-/** The syntax errors of `'{"key":"a"}'`, `{key:a}` and `{\"key\":\"a\"}`. */
-const MANGLED_QUOTES = /found a single quote$|in double quotes, but found '[\w\\]'$/;
+/** Matches the start of the bodies `'{"key":"a"}'`, `{'key':'a'}`, `{key:a}` and `{\"key\":1}`. */
+const MANGLED_QUOTES = /^\s*(?:'|\{\s*['\w\\])/;
 const QUOTES_ADVICE =
   "; if a shell has changed the quotes, as those of Windows do, save the JSON in a file and send " +
   'it with curl -d "@body.json"';
 
 /** Adds the route's `example` to the error for a body that is malformed or incomplete. */
 export function withBodyExample(error: RequestError, example: () => unknown): RequestError {
+  if (!(error instanceof BodyError)) return error;
   const { detail } = error.facts;
-  if (error.code !== "invalid_request" || !NEEDS_EXAMPLE.test(detail)) return error;
-  const advice = MANGLED_QUOTES.test(detail) ? QUOTES_ADVICE : "";
+  const advice = MANGLED_QUOTES.test(error.malformedText ?? "") ? QUOTES_ADVICE : "";
   const json = JSON.stringify(example());
   return invalidRequest(`${detail}${advice}${json ? `; an example of a body is ${json}` : ""}`);
 }

@@ -2,7 +2,7 @@
 import { fromBase64 } from "../../../base/bytes";
 import { describeBadDuration, parseDurationMs } from "../../../base/durations";
 import { JsonText, type KeyValue, type Operation } from "../../../client/index";
-import { RequestError } from "../../../model/errors";
+import { BodyError, RequestError } from "../../../model/errors";
 import { KEY_BYTES_MAX, KEY_TTL_MS_MAX } from "../../../model/limits";
 import { REQUEST_LIMIT_CEILINGS } from "../../../model/request-limits";
 import { fieldSource, parseStrictJson, type StrictJson } from "../../../model/strict-json";
@@ -56,7 +56,7 @@ function parseObject(object: SourceObject): StrictJson {
   };
   const json = parse(object.text);
   if (!(json instanceof RequestError)) return json;
-  if (json.message.includes("is not JSON")) throw syntaxError(object);
+  if (json instanceof BodyError) throw syntaxError(object);
   const located = parse(atFilePosition(object));
   const { message } = located instanceof RequestError ? located : json;
   throw new UsageError(`line ${object.line}: ${message}`);

@@ -29,3 +29,12 @@ test("a key with slashes in the path does not hide the example", async () => {
   const response = await send("PUT", "/v1/elections/a/b", { body: "{token:1}" });
   expect(exampleIn(response.json())).toBe('{"token":1207,"value":"worker-1"}');
 });
+
+test("an unquoted word after intact quotes does not blame the shell", async () => {
+  expect((await post("/set", '{"key":"a",value:1}')).detail).not.toContain("shell");
+});
+
+test("a field's name cannot imitate another error", async () => {
+  const body = JSON.stringify({ key: "a", value: 1, 'the required field "b" is missing': 1 });
+  expect((await post("/set", body)).detail).toEndWith("unexpected property");
+});
