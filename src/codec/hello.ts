@@ -66,6 +66,7 @@ const helloType = object<Hello>({
   sharedFlags: appended(list(object({ flag: shortText, hash: shortText })), undefined),
   wallMs: appended(integer(), undefined),
   leaderPriority: appended(integer(), undefined),
+  readsHungDisk: appended(boolean, undefined),
 });
 
 const REFUSAL_CODES: readonly RefusalCode[] = [

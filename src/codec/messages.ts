@@ -226,7 +226,8 @@ const report = object<NodeReport>({
   lastLogIndex: index,
   snapshotIndex: orNull(index),
   installing,
-  backupProblem: appended(truncatedText(FAILURE_DETAIL_MAX), undefined),
+  backupProblem: appended(orNull(truncatedText(FAILURE_DETAIL_MAX)), undefined),
+  isDiskHung: appended(boolean, undefined),
 });
 
 const outcome: FieldType<Outcome> = {

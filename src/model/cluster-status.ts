@@ -17,6 +17,8 @@ export interface NodeStatus {
   readonly lastLogIndex: LogIndex | null;
   readonly snapshotIndex: LogIndex | null;
   readonly installing: SnapshotProgress | null;
+  /** Present only while the node is reachable and reports that its disk hangs. */
+  readonly diskHung?: true;
   readonly lastContactMs: number | null;
   readonly version: string | null;
   /** Absent if the node has never connected. */

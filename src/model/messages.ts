@@ -216,6 +216,8 @@ export interface Hello {
   readonly wallMs?: number | undefined;
   /** The sender's `--leader-priority`. Absent from earlier releases. */
   readonly leaderPriority?: number | undefined;
+  /** Whether the sender can decode `isDiskHung` in a report. Absent from earlier releases. */
+  readonly readsHungDisk?: boolean | undefined;
 }
 
 /** The reason for refusing a connection. These codes appear in logs and in the status. */
@@ -245,7 +247,9 @@ export interface NodeReport {
   /** The snapshot being received, or null. */
   readonly installing: SnapshotProgress | null;
   /** Why the leader's backups are missing, if they are. Sent from `BACKUP_WRITER_LEVEL` on. */
-  readonly backupProblem?: string | undefined;
+  readonly backupProblem?: string | null | undefined;
+  /** Sent only if it is true, and only to a peer that announces `readsHungDisk`. */
+  readonly isDiskHung?: boolean | undefined;
 }
 
 /** The progress of a snapshot transfer. */

@@ -22,6 +22,7 @@ describe("handshake messages", () => {
       sharedFlags: [{ flag: "backup-keep", hash: "a4ayc_80" }],
       wallMs: 1_700_000_000_000,
       leaderPriority: 80,
+      readsHungDisk: true,
     });
     const longer = foreign.pack([...foreign.unpack(encodeHello(hello)), "news", { of: 9 }]);
     expect(decodeHello(longer)).toEqual(hello);

@@ -97,7 +97,7 @@ export class BackupMonitor implements Module {
     }
     const end = (response: PeerResponse | null) => {
       if (response?.type !== "report") return;
-      this.#reported = { leaderId, problem: response.report.backupProblem };
+      this.#reported = { leaderId, problem: response.report.backupProblem ?? undefined };
     };
     requests.send(leaderId, { type: "report" }, { timeoutMs: POLL_INTERVAL_MS, end });
   }

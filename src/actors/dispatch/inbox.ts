@@ -71,9 +71,12 @@ export class Inbox {
     this.#options = options;
   }
 
-  #report(): NodeReport {
-    const { backupMonitor, view } = this.#options;
-    return { ...view.ownReport(), ...backupMonitor.toReport() };
+  #report({ readsHungDisk }: Hello): NodeReport {
+    const { backupMonitor, host, view } = this.#options;
+    const report = { ...view.ownReport(), ...backupMonitor.toReport() };
+    if (!(readsHungDisk && host.context.isDiskHung)) return report;
+    // The encoding can omit only trailing fields.
+    return { backupProblem: null, ...report, isDiskHung: true };
   }
 
   /** Throws `MalformedError` for an invalid message, which closes the link. */
@@ -88,7 +91,7 @@ export class Inbox {
       return;
     }
     view.lastContactMs.set(from.nodeId, clock.nowMs());
-    if (peerMessage.kind === "request") this.#onRequest(from.nodeId, peerMessage);
+    if (peerMessage.kind === "request") this.#onRequest(from, peerMessage);
     else if (peerMessage.kind === "raft") this.#onRaftMessage(sender, peerMessage);
     else requests.onResponse(from.nodeId, peerMessage.id, peerMessage.response);
   }
@@ -138,10 +141,11 @@ export class Inbox {
   }
 
   #onRequest(
-    from: NodeId,
+    peer: Hello,
     { id, request, timeoutMs }: { id: number; request: PeerRequest; timeoutMs: number },
   ): void {
     const { changes, comparison, proposals, reads, transfers } = this.#options;
+    const from = peer.nodeId;
     const respond = (response: PeerResponse) => this.#respond(from, id, response);
     const forwarded = <Result>(
       toResponse: (result: Result) => PeerResponse,
@@ -175,7 +179,7 @@ export class Inbox {
         break;
       }
       case "report":
-        respond({ type: "report", report: this.#report() });
+        respond({ type: "report", report: this.#report(peer) });
         break;
       case "stateMarks":
         respond({ type: "stateMarks", marks: comparison.marks() });

@@ -96,6 +96,7 @@ export class Handshake {
       sharedFlags: this.#introduction.sharedFlags ?? [],
       wallMs: Math.max(0, this.#wallMs()),
       leaderPriority: priority,
+      readsHungDisk: true,
     };
   }
 

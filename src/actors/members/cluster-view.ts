@@ -302,6 +302,7 @@ export class ClusterView implements Module {
     const silenceMs = this.silenceMs(id);
     const healthy = this.isHealthy(id);
     const leaderPriority = this.leaderPriorities.get(id);
+    const isDiskHung = isSelf ? this.#options.host.context.isDiskHung : report?.isDiskHung;
     return {
       id,
       ...(name !== undefined && { name }),
@@ -317,6 +318,7 @@ export class ClusterView implements Module {
       lastLogIndex: report?.lastLogIndex ?? null,
       snapshotIndex: report?.snapshotIndex ?? null,
       installing: report?.installing ?? null,
+      ...(healthy && isDiskHung && { diskHung: true }),
       lastContactMs: isSelf ? 0 : silenceMs === null ? null : Math.round(silenceMs),
       version: this.#versionOf(id),
       ...(leaderPriority !== undefined && { leaderPriority }),

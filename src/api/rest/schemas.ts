@@ -213,6 +213,7 @@ const NodeStatus = named("NodeStatus", "The role, progress and health of a node.
       "The snapshot that the node is receiving from the leader, if any.",
     ),
   ),
+  disk_hung: Type.Optional(Type.Boolean({ description: "Present only while its disk hangs." })),
   last_contact_ms: OrNull(Type.Number({ minimum: 0 })),
   version: Version,
   leader_priority: Type.Optional(

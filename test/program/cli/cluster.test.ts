@@ -1,6 +1,7 @@
 /** Tests of `status`, `log`, `members`, `transfer` and `snapshot`. */
 import { describe, expect, test } from "bun:test";
 import { compacted } from "../../../src/model/errors";
+import { inspect } from "../../support/inspect";
 import { TestCli } from "./command-line";
 
 /** Reports a fixed status, so that the table has every kind of cell and does not change. */
@@ -44,6 +45,17 @@ describe("status", () => {
     const cli = cliWithStatus({ leaderPriority: 80 });
     expect((await cli.run(["status"])).out).toMatch(/ROLE +PRIORITY .*\n.*\n +2 +unknown +80 /);
     expect((await cli.json(["status"])).out.nodes[1].leader_priority).toBe(80);
+  });
+
+  test("marks a hung disk of the responding node and of a peer", async () => {
+    const cli = new TestCli({ nodes: 3, streams: true });
+    const { cluster } = cli.node;
+    for (const id of [1, 3]) {
+      const { host } = inspect(cluster.node(id));
+      cluster.act(() => host.step({ type: "disk.hung" }));
+    }
+    const { out } = await cli.run(["status"]);
+    expect(out).toMatch(/1 +Follower \(disk hangs\).*\n +2 +Leader +1 .*\n +3 +Follower \(disk/);
   });
 
   test("names the leader", async () => {

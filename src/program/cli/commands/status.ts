@@ -158,8 +158,8 @@ function columnsFor(paint: Paint, { leader, nodes }: StatusAnswer): readonly Col
     isNumber: true,
     cell: (node: NodeStatus) => `${of(node) ?? "-"}`,
   });
-  const paintByHealth = (text: string, { healthy, id }: NodeStatus) => {
-    if (!healthy) return paint("red", text);
+  const paintByHealth = (text: string, { disk_hung, healthy, id }: NodeStatus) => {
+    if (!healthy || disk_hung) return paint("red", text);
     return id === leader?.id ? paint(["bold", "green"], text) : paint("green", text);
   };
   return [
@@ -178,13 +178,13 @@ function columnsFor(paint: Paint, { leader, nodes }: StatusAnswer): readonly Col
   ];
 }
 
-function formatRole({ installing, role, voter }: NodeStatus): string {
+function formatRole({ disk_hung, installing, role, voter }: NodeStatus): string {
   if (installing !== undefined) {
     const { received_bytes, total_bytes } = installing;
     return `Loading ${Math.floor((100 * received_bytes) / Math.max(1, total_bytes))}%`;
   }
   if (role === null) return "unknown";
-  return voter ? role : "Learner";
+  return `${voter ? role : "Learner"}${disk_hung ? " (disk hangs)" : ""}`;
 }
 
 const formatLastContact = ({ last_contact_ms }: NodeStatus): string =>
