@@ -21,9 +21,22 @@ if [ "$mode" = node ]; then
   exit 2
 fi
 
-# npm takes the flag of `npm start --port 8085` for itself, and passes on only the number.
-if [ "$npm_config_port" = true ]; then
-  echo "npm passes on only the flags after --, so run: npm start -- --port $*" >&2
+# npm keeps the flags before `--` in variables. Of `--port 8085`, it passes on only the number.
+kept= bare=
+for name in tls data port; do
+  eval "value=\$npm_config_$name"
+  case " $*" in *" --$name"*) continue ;; esac
+  case $name=$value in
+    "$name=") ;;
+    data=true | port=true) bare="$bare --$name" ;;
+    tls=*) kept=" --tls" ;;
+    *) kept="$kept --$name='$value'" ;;
+  esac
+done
+if [ "$kept$bare" ]; then
+  # With two such flags, the order of their values is unknown.
+  [ "$bare" = " --data --port" ] && bare=" --data FOLDER --port PORT" && set --
+  echo "npm passes on only the flags after --, so run: npm start --$kept$bare" "$@" >&2
   exit 2
 fi
 

@@ -4,6 +4,7 @@ import { escapeControls } from "../../base/control-characters";
 import { type ClientError, isClientError } from "../../client/index";
 import { withOptionHint } from "./aliases";
 import { EXIT, type ExitCode, errorToExitCode, UsageError } from "./exit-codes";
+import { balsaCommand } from "./invocation";
 import type { Terminal } from "./terminal";
 
 /** Prints `error` to standard error, as JSON with `--json`, and returns the exit code. */
@@ -60,7 +61,9 @@ function describeClientError({ code, facts }: ClientError): string {
   // The client chooses among the endpoints, so the user cannot tell which one "this node" is.
   const isFromNode = facts.status !== null && text.includes("this node");
   const detail = isFromNode ? `${text} (reported by ${endpoint})` : text;
-  if (code === "unreachable") return `${detail}; is one running? balsa dev starts a cluster`;
+  if (code === "unreachable") {
+    return `${detail}; is one running? Start a local cluster with: ${balsaCommand()} dev`;
+  }
   if (code === "unauthenticated") {
     const isCertificate = detail.includes("certificate");
     return `${detail}${isCertificate ? "; pass yours with --cert and --key" : ", in BALSA_TOKEN"}`;

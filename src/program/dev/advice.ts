@@ -2,8 +2,8 @@
 import { existsSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { DEV_DEFAULTS } from "../cli/commands/dev";
+import { balsaCommand } from "../cli/invocation";
 import { FOUNDERS, Layout } from "./layout";
-import { balsaCommand } from "./output";
 
 /** The distance between the first ports that are tried, which leaves ports for added nodes. */
 const PORT_STEP = 10;
@@ -33,12 +33,15 @@ export const describeRunning = (layout: Layout): string =>
   `to restart the stopped ones, run: ${devCommand(layout, "start")}`;
 
 /** Advises `balsa dev` however the cluster was started, because npm and foreman keep `--port`. */
-export function adviseOtherPorts(layout: Layout): string {
+export function adviseOtherPorts(layout: Layout, isProcfileLine: boolean): string {
   const { data, firstPort, hasTls } = layout.options;
-  // Existing nodes keep their peer addresses, whatever `--port` says.
-  const needsNewData = FOUNDERS.some(
-    (id) => existsSync(layout.directory(id)) && layout.isPeerPortTaken(id),
-  );
+  // Nodes with data keep the founders' peer addresses, whatever `--port` says. The other lines of
+  // a Procfile are starting, and may create their data at any moment.
+  const withData = FOUNDERS.filter((id) => existsSync(layout.directory(id)));
+  const needsNewData =
+    withData.length === FOUNDERS.length
+      ? FOUNDERS.some((id) => layout.isPeerPortTaken(id))
+      : withData.length > 0 || isProcfileLine;
   for (let port = firstPort + PORT_STEP; ; port += PORT_STEP) {
     const folder = needsNewData ? join(data, `port-${port}`) : data;
     const other = new Layout({ data: folder, firstPort: port, hasTls });
@@ -50,6 +53,6 @@ export function adviseOtherPorts(layout: Layout): string {
 
 /** For a node whose data is lost. Its ID cannot be used again. */
 export const adviseReplacement = (layout: Layout, id: number): string =>
-  "Its data is lost, so it cannot rejoin. If most nodes have lost theirs, stop the cluster and " +
+  "Its data is lost, so it cannot rejoin. If no majority has its data, stop the cluster and " +
   `delete ${resolve(layout.options.data)}. Otherwise, replace the node with: ` +
   `${clientCommand(layout, `members remove ${id}`)} && ${devCommand(layout, "add")}`;

@@ -74,6 +74,8 @@ class Control {
     for (const id of ids) await this.#call({ kind: "start", id });
     for (const id of ids) await this.#awaitNode(id, "serving", ({ report }) => report !== null);
     for (const id of mayBeLost) await this.#awaitNode(id, "ready", isReady);
+    const [deleted] = isAll ? this.#deletedIds : [];
+    if (deleted !== undefined) throw this.#deletedError(deleted);
     return {
       text: ids.map((id) => `started node ${id}`).join("\n") || "all nodes are already running",
       next:
@@ -157,6 +159,23 @@ class Control {
     return [...new Set(this.states.flatMap(({ isolation }) => isolation.isolatedIds))];
   }
 
+  /** The voters from `dev add` whose folder, which is the only local record of them, is gone. */
+  get #deletedIds(): readonly number[] {
+    const layout = this.#layout;
+    const configurations = this.#nodes.flatMap(({ report }) => report?.configuration ?? []);
+    const removedIds = configurations.flatMap(({ removed }) => removed.map(({ id }) => id));
+    return configurations
+      .flatMap(({ voters }) => voters)
+      .filter(({ id, peerAddress }) => peerAddress === layout.peerAddress(id))
+      .map(({ id }) => id)
+      .filter((id) => ![...FOUNDERS, ...removedIds].includes(id))
+      .filter((id) => !existsSync(layout.directory(id)));
+  }
+
+  #deletedError(id: number): Error {
+    return new Error(`node ${id} has no folder. ${adviseReplacement(this.#layout, id)}`);
+  }
+
   #node(id: number): NodeState | undefined {
     return this.#nodes.find((node) => node.id === id);
   }
@@ -185,6 +204,7 @@ class Control {
       if (this.#layout.isMarked(id, "removed")) {
         throw new Error(`node ${id} was removed; ${this.#dev("add")} adds a new node`);
       }
+      if (this.#deletedIds.includes(id)) throw this.#deletedError(id);
       if (!this.#layout.hasNode(id)) throw new Error(`there is no node ${name}`);
       ids.add(id);
     }

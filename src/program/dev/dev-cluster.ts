@@ -31,7 +31,7 @@ export async function runDev(options: DevOptions, only?: string): Promise<never>
   const founders = FOUNDERS.filter((id) => [undefined, `${id}`, `n${id}`].includes(only));
   if (founders.length === 0) throw new UsageError(`dev run takes one of ${FOUNDERS.join(", ")}`);
   const layout = new Layout(options);
-  for (const id of founders) await assertFreePorts(layout, id);
+  for (const id of founders) await assertFreePorts(layout, id, only !== undefined);
   mkdirSync(options.data, { recursive: true });
   for (const id of only === undefined ? [] : founders) {
     const state = await callSupervisor(options.data, id, { kind: "state" });
@@ -67,12 +67,13 @@ export async function runDev(options: DevOptions, only?: string): Promise<never>
   return process.exit(code);
 }
 
-async function assertFreePorts(layout: Layout, founder: number): Promise<void> {
+async function assertFreePorts(layout: Layout, founder: number, isLine: boolean): Promise<void> {
   const port = layout.findTakenPort(founder);
   if (port === undefined) return;
   const state = await callSupervisor(layout.options.data, founder, { kind: "state" });
   if (state !== null) throw new Error(describeRunning(layout));
-  throw new Error(`port ${port} is in use; stop its process, or ${adviseOtherPorts(layout)}`);
+  const advice = adviseOtherPorts(layout, isLine);
+  throw new Error(`port ${port} is in use; stop its process, or ${advice}`);
 }
 
 /**

@@ -10,7 +10,7 @@ import {
 } from "node:fs";
 import { join } from "node:path";
 import type { DevOptions } from "../cli/commands/dev";
-import { balsaCommand } from "./output";
+import { balsaCommand } from "../cli/invocation";
 
 /** The founding nodes. Each has a supervisor and a line in the Procfile. */
 export const FOUNDERS: readonly number[] = [1, 2, 3];

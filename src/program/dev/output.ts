@@ -1,16 +1,6 @@
 /** Formats what a local cluster prints. */
 const COLOURS = ["cyan", "magenta", "yellow", "green", "blue"] as const;
 
-/** Whether this is the single-file binary. */
-export const IS_COMPILED = import.meta.dir.startsWith("/$bunfs");
-
-/** Returns how the user types `balsa`, which is not on the PATH in a clone. */
-export function balsaCommand(): string {
-  const { npm_config_user_agent: agent } = process.env;
-  if (agent?.startsWith("bun/")) return "bun run balsa";
-  return agent === undefined && (IS_COMPILED || Bun.which("balsa")) ? "balsa" : "npx balsa";
-}
-
 /** Prefixes a line of a node's output with its name, and shortens it on a terminal. */
 export function labelLine(id: number, line: string): string {
   const { columns, isTTY } = process.stdout;

@@ -3,9 +3,9 @@ import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { StartupError } from "../../model/errors";
 import { lockDirectory } from "../../platform/directory-lock";
+import { IS_COMPILED } from "../cli/invocation";
 import { adviseReplacement, describeRunning, devCommand } from "./advice";
 import { type Layout, supervisorOf } from "./layout";
-import { IS_COMPILED } from "./output";
 import {
   callSupervisors,
   type Isolation,

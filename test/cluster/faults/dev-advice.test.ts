@@ -56,6 +56,29 @@ test.skipIf(!hasTools)("balsa dev: next steps with --data, --port and --tls", as
   await folder.run("rm -r 'my data/2'");
   const replace = await adviceOf(folder.run(restart));
   expect(await folder.run(replace)).toContain("added node 4");
+
+  await dev("kill 4");
+  await folder.run("rm -r 'my data/4'");
+  const replaceAdded = await adviceOf(folder.run(start));
+  expect(await adviceOf(folder.run(`${start} 4`))).toBe(replaceAdded);
+  expect(await folder.run(replaceAdded)).toContain("added node 5");
+  expect(await folder.run(start)).toBe("all nodes are already running");
+});
+
+test.skipIf(!hasTools)("npm start: every flag that npm keeps is reported", async () => {
+  await using folder = bareFolder();
+  folder.resetProcfile();
+  const advice = (flags: string) => adviceOf(folder.run(`npm start ${flags}`));
+  expect(await advice(`--port=${folder.port}`)).toBe(`npm start -- --port='${folder.port}'`);
+  expect(await advice(`--data other --tls -- --port ${folder.port}`)).toBe(
+    `npm start -- --tls --data other --port ${folder.port}`,
+  );
+});
+
+test.skipIf(!hasTools)("a command without a cluster advises a command that exists", async () => {
+  await using folder = bareFolder();
+  const advice = await adviceOf(folder.balsa(`status --endpoints ${folder.port}`));
+  await folder.start(`${advice} --port ${folder.port}`).prints(/ready in/);
 });
 
 test.skipIf(!hasTools)("foreman: a port in use, and a node whose folder was deleted", async () => {
@@ -64,7 +87,10 @@ test.skipIf(!hasTools)("foreman: a port in use, and a node whose folder was dele
   const refused = folder.start("foreman start");
   await refused.gone();
   taken.stop(true);
-  expect(adviceIn(refused.output())).toEndWith(`balsa dev --port ${folder.port + 10}`);
+  // The other two nodes may have stored the old ports.
+  const moved = folder.start(adviceIn(refused.output()));
+  await moved.prints(/ready in/);
+  await moved.signalGroup("SIGINT");
   await folder.run("rm -rf data");
 
   const first = folder.start("foreman start");

@@ -4,6 +4,7 @@ import { readPort } from "../arguments";
 import { printResult, type Run } from "../context";
 import { withExamples } from "../examples";
 import { UsageError } from "../exit-codes";
+import { balsaCommand } from "../invocation";
 
 const ACTIONS = ["kill", "start", "isolate", "heal", "add", "run"] as const;
 type Action = (typeof ACTIONS)[number];
@@ -81,13 +82,14 @@ export function addDev(program: CommandUnknownOpts, cluster: DevProgram, run: Ru
 }
 
 function checkNodeCount(action: Action | undefined, count: number): void {
+  const dev = `${balsaCommand()} dev`;
   if ((action === "kill" || action === "isolate") && count === 0) {
-    throw new UsageError(`which node? balsa dev ${action} 2, or balsa dev ${action} leader`);
+    throw new UsageError(`which node? ${dev} ${action} 2, or ${dev} ${action} leader`);
   }
   if ((action === "heal" || action === "add") && count > 0) {
     throw new UsageError(`balsa dev ${action} takes no node`);
   }
   if (action === "run" && count !== 1) {
-    throw new UsageError("name one node, as in balsa dev run 2; balsa dev runs all of them");
+    throw new UsageError(`name one node, as in ${dev} run 2; ${dev} runs all of them`);
   }
 }
