@@ -161,6 +161,32 @@ test.skipIf(!hasBrowser)(
 );
 
 test.skipIf(!hasBrowser)(
+  "the timeline of a tab that was hidden is out of date until it has caught up",
+  () =>
+    withCluster({}, (cluster) =>
+      withBrowser(async (browser) => {
+        const { one: home } = await rolesOf(cluster);
+        const tab = await openPage(browser, urlOf(home));
+        const { page } = tab;
+        await writeSome(cluster, 10);
+        await expectEveryPanelFilled(tab);
+        const setHidden = (value: boolean) =>
+          page.evaluate(`
+            Object.defineProperty(document, "hidden", { value: ${value}, configurable: true });
+            document.dispatchEvent(new Event("visibilitychange"));`);
+        await setHidden(true);
+        await page.waitForTimeout(5_500);
+        await page.route(/\/v1\/inspect/, () => {});
+        await setHidden(false);
+        await waitForElement(page, ".outdated >> text=the timeline");
+        await page.unrouteAll();
+        await waitForElements(page, ".outdated", 0);
+      }),
+    ),
+  TEST_MS_MAX,
+);
+
+test.skipIf(!hasBrowser)(
   "the dashboard works on localhost, finds the other nodes and fits a phone",
   () =>
     withCluster({}, (cluster) =>

@@ -44,7 +44,7 @@ export class NodeFeed {
   readonly lastFrameAtMs = signal(Number.NEGATIVE_INFINITY);
   /** When the machines were last loaded. */
   readonly inspectedAtMs = signal<number | null>(null);
-  /** Since when the node has had transitions that the page lacks; null if it lacks none. */
+  /** Since when the page may lack some of the node's transitions; null if it lacks none. */
   readonly behindSinceMs = signal<number | null>(null);
   /** When the page last tried to connect, and when it last lost the connection. */
   triedAtMs = Number.NEGATIVE_INFINITY;
@@ -96,6 +96,7 @@ export class NodeFeed {
 
   /** Stops listening. A lost node stays marked as lost. */
   close(): void {
+    if (this.connection.peek() === "open") this.behindSinceMs.value ??= performance.now();
     if (this.connection.peek() !== "lost") this.connection.value = "off";
     this.stopListening();
   }
@@ -118,6 +119,7 @@ export class NodeFeed {
 
   /** Fetches the transitions up to `lastSeq`, then reloads the machines. */
   private async catchUp(lastSeq: number): Promise<void> {
+    if (lastSeq < this.nextSeq) this.behindSinceMs.value = null;
     if (this.isCatchingUp || lastSeq < this.nextSeq) return;
     this.isCatchingUp = true;
     this.behindSinceMs.value ??= performance.now();
