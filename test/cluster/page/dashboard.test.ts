@@ -269,8 +269,8 @@ test.skipIf(!hasBrowser || !wantsShots)(
         await cluster.writable();
         leader.start();
         const shots = [
-          { name: "light", view: "Cluster", colorScheme: "light", height: 1_020 },
-          { name: "dark", view: "Statecharts", colorScheme: "dark", height: 1_020 },
+          { name: "light", view: "Cluster", colorScheme: "light", height: 700 },
+          { name: "dark", view: "Statecharts", colorScheme: "dark", height: 1_060 },
           { name: "keys", view: "Keys", colorScheme: "light", height: 620 },
           {
             name: "phone",
