@@ -156,6 +156,7 @@ export class RecordedCluster {
           ...{ status: null, why: null, live: null, machines: null, load: null, settings: null },
           clock: anchor ? { offset_ms: node.wallOffsetMs, uncertainty_ms: 1, anchor } : null,
           trueOffsetMs: node.wallOffsetMs,
+          isFormer: id !== node.id,
           transitions: transitions.filter((each) => each.node === id),
         };
       });
@@ -181,11 +182,12 @@ export class RecordedCluster {
   }
 }
 
-/** Sorts the journal with the newest record first. */
+/** Sorts the newest journal first. A clock can have changed since that of a former ID ended. */
 function byLastRecord(a, b): number {
   const lastMs = ({ transitions, trueOffsetMs }) =>
     (transitions.at(-1)?.wall_ms ?? 0) - trueOffsetMs;
-  return lastMs(b) - lastMs(a);
+  const isUsable = ({ isFormer, transitions }) => Number(!isFormer && transitions.length > 0);
+  return isUsable(b) - isUsable(a) || lastMs(b) - lastMs(a);
 }
 
 function readJournal({ disk }: SimulatedNode, isReadable: boolean) {

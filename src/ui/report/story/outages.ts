@@ -103,10 +103,14 @@ export function findInterruptions(
         return { ...during(start, end), scope: isPartial ? "additions" : "all", blocked };
       }),
     );
-    if (before.stop.atMs === NEVER_MS) return [...pauses, ...blocks];
+    // The first commit ends a wait that began before it.
+    const within = [...pauses, ...blocks].filter(
+      ({ blocked, toMs }) => rejects(blocked) || toMs > before.fromMs + STALL_SAMPLE_MS,
+    );
+    if (before.stop.atMs === NEVER_MS) return within;
     const next = tenures[at + 1];
     const gap = during(before.stop, next?.start ?? NEVER);
-    return [...pauses, ...blocks, { ...gap, elected: next ?? null }];
+    return [...within, { ...gap, elected: next ?? null }];
   });
   const [commits, blindSpots] = [findCommits(records), findBlindSpots(records, absences)];
   // The first commit of a tenure separates its lapses from those before it.
