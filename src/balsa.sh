@@ -26,6 +26,14 @@ esac
 # Settings of the runtime in the environment or the current folder belong to other programs.
 unset NODE_OPTIONS $(env | LC_ALL=C sed -n '/^BUN_RUNTIME_TRANSPILER_CACHE_PATH=/d
   s/^\(BUN_[A-Za-z0-9_]*\)=.*/\1/p')
+# A node compiles its code early; see program/process/early-compilation.ts.
+case $1 in
+  serve | restore)
+    export BUN_JSC_thresholdForJITAfterWarmUp=150 BUN_JSC_thresholdForJITSoon=30 \
+      BUN_JSC_thresholdForOptimizeAfterWarmUp=20 BUN_JSC_thresholdForOptimizeAfterLongWarmUp=20 \
+      BUN_JSC_thresholdForOptimizeSoon=20
+    ;;
+esac
 
 # Each program that this script starts delays every command, so the shell itself splits the paths.
 case $0 in

@@ -15,6 +15,7 @@ import {
   wantsJsonLog,
 } from "../config/config";
 import { describeIgnoredSettings } from "../config/env-files";
+import { resumeCompilation } from "../process/early-compilation";
 import { announce, exitReason, exitWith, standardError, startLogging } from "../process/exit";
 import { onStopSignal } from "../process/stop-signals";
 import { VERSION } from "../process/version";
@@ -85,6 +86,7 @@ async function launchInProcess(
     wrapNetwork: supervision?.wrapNetwork,
   };
   const running = await launchNode(config, host, named);
+  resumeCompilation();
   running.server.limitConnections();
   void removal.promise.then(stopOnSignals(running));
   supervision?.onServing(running.node);

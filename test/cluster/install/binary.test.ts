@@ -6,15 +6,18 @@ import {
   cpSync,
   mkdirSync,
   mkdtempSync,
+  readlinkSync,
   rmSync,
   writeFileSync,
 } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
+import { COMPILER_ENV } from "../../../src/program/process/early-compilation";
 import { VERSION } from "../../../src/program/process/version";
 import { projectRoot } from "../../architecture/source";
 import { hasPrograms, requires } from "../../support/requirements";
 import { EVENT_MS_MAX } from "../../support/timeouts";
+import { compilerEnvOf } from "../harness/compiler-env";
 import { eventually, pause } from "../harness/deadline";
 import { cleanEnvironment } from "../harness/node-process";
 import { expectPlaygroundAt, withPlaygroundCommand } from "../harness/playground-files";
@@ -101,6 +104,7 @@ test.skipIf(!canIsolate)(
     const [pid = ""] = Bun.spawnSync(["pgrep", "-P", `${outer.pid}`])
       .stdout.toString()
       .split("\n");
+    expect(compilerEnvOf(Number(pid))).toEqual(COMPILER_ENV);
     process.kill(Number(pid), "SIGTERM");
     expect(await outer.exited).toBe(0);
   },
@@ -127,6 +131,23 @@ test.skipIf(!canIsolate)(
     expect(await node.exited).toBe(0);
   },
 );
+
+test.skipIf(!canIsolate)("keeps a descriptor that a node inherits", async () => {
+  const api = `127.0.0.1:${freePort()}`;
+  const flags = `--api ${api} --peer 127.0.0.1:${freePort()} --data data/inheriting`;
+  const node = Bun.spawn(["sh", "-c", `exec ./balsa serve ${flags} 9<balsa`], {
+    cwd: root,
+    env: cleanEnvironment(),
+    stdio: ["ignore", "ignore", "ignore"],
+  });
+  try {
+    await eventually("a response", EVENT_MS_MAX, () => fetch(`http://${api}/livez`));
+    expect(readlinkSync(`/proc/${node.pid}/fd/9`)).toEndWith("/balsa");
+  } finally {
+    node.kill();
+    await node.exited;
+  }
+});
 
 test.skipIf(!canIsolate)("serves the playground without a cluster", () =>
   withPlaygroundCommand([join(root, "balsa")], root, expectPlaygroundAt),
