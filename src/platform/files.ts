@@ -16,8 +16,9 @@ import { dirname, join, resolve } from "node:path";
 import { assert } from "../base/assert";
 import { FatalError, StartupError } from "../model/errors";
 import { adviceForError, temporaryName } from "../store/directory/data-files";
-import { type File, type FileSystem, NoSpaceError } from "../store/ports";
+import { type File, type FileSystem, NoSpaceError, type RemoveOptions } from "../store/ports";
 import type { SnapshotSource } from "../store/snapshots/snapshot-loader";
+import { BackgroundRemoval } from "./background-removal";
 import { type DirectoryLock, lockDirectory } from "./directory-lock";
 import { retryWithReservedFiles } from "./open-files";
 import { startSyncData, syncData, syncEntries } from "./sync";
@@ -41,6 +42,7 @@ const errorMessage = (error: unknown): string => String(error).replace(/^Error: 
  */
 export class DataDirectory implements FileSystem {
   readonly #path: string;
+  readonly #removal = new BackgroundRemoval();
   #lock: DirectoryLock | null = null;
   /** The device and inode of the locked directory. */
   #inode: string | null = null;
@@ -128,10 +130,13 @@ export class DataDirectory implements FileSystem {
     this.#expected.add(to);
   }
 
-  remove(name: string): void {
+  remove(name: string, { freesLater = false }: RemoveOptions = {}): void {
     const path = this.#ownPath(name);
     // A file that another program has deleted must not stop the node.
-    if (!(this.#expected.has(name) && isAbsent(path))) unlinkSync(path);
+    if (!(this.#expected.has(name) && isAbsent(path))) {
+      if (freesLater) this.#removal.unlink(path);
+      else unlinkSync(path);
+    }
     this.#expected.delete(name);
   }
 

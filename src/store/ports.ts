@@ -49,6 +49,11 @@ export class NoSpaceError extends Error {
   override readonly name = "NoSpaceError";
 }
 
+export interface RemoveOptions {
+  /** Removes the name at once, but may free the space a little later instead of blocking. */
+  readonly freesLater?: boolean;
+}
+
 /** The node's data directory. Names are plain file names inside it: there are no subfolders. */
 export interface FileSystem {
   /** Locks the directory exclusively. Throws `StartupError` `data_locked`. */
@@ -60,7 +65,7 @@ export interface FileSystem {
   /** Throws if the file does not exist and `create` is false. */
   open(name: string, options: { readonly create: boolean }): File;
   rename(from: string, to: string): void;
-  remove(name: string): void;
+  remove(name: string, options?: RemoveOptions): void;
   /** Makes created, renamed and removed names durable. */
   syncDirectory(): void;
   /** Returns the file's full path, for messages. */

@@ -5,7 +5,10 @@ import {
   existsSync,
   mkdirSync,
   mkdtempSync,
+  readdirSync,
   readFileSync,
+  readlinkSync,
+  realpathSync,
   rmSync,
   statSync,
   writeFileSync,
@@ -248,5 +251,37 @@ describe("the log store on a real directory", () => {
     expect(again.recovered.hardState).toEqual(vote);
     expect(Number(again.identity.incarnation)).toBe(2);
     await new Promise<void>((done) => again.store.close(done));
+  });
+});
+
+describe("removing a file without blocking", () => {
+  const openCount = (path: string) =>
+    readdirSync("/proc/self/fd").filter((descriptor) => {
+      try {
+        return readlinkSync(`/proc/self/fd/${descriptor}`).startsWith(path);
+      } catch {
+        // This was the descriptor of the listing, or it has just been closed.
+        return false;
+      }
+    }).length;
+
+  test.if(requires(process.platform === "linux", "not Linux"))(
+    "removes the names at once, and frees the files afterwards",
+    async () => {
+      const path = realpathSync(newDirectory());
+      const directory = new DataDirectory(path);
+      for (const name of ["a", "b", "c"]) {
+        writeFileSync(join(path, name), name);
+        directory.remove(name, { freesLater: true });
+      }
+      expect(directory.list()).toEqual([]);
+      expect(openCount(path)).toBe(3);
+      while (openCount(path) > 0) await Bun.sleep(1);
+    },
+  );
+
+  test("throws for a file that never existed", () => {
+    const directory = new DataDirectory(newDirectory());
+    expect(() => directory.remove("a", { freesLater: true })).toThrow("ENOENT");
   });
 });

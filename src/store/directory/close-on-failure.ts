@@ -22,7 +22,7 @@ export function closeOnFailure<Result>(
         return isWorking ? track(file, opened) : file;
       },
       rename: (from, to) => fileSystem.rename(from, to),
-      remove: (name) => fileSystem.remove(name),
+      remove: (name, options) => fileSystem.remove(name, options),
       syncDirectory: () => fileSystem.syncDirectory(),
       describe: (name) => fileSystem.describe(name),
     });

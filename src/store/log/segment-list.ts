@@ -8,7 +8,7 @@
 import { assert } from "../../base/assert";
 import type { LogIndex } from "../../model/types";
 import { syncFailed, temporaryName, writeFailed, writeZeros } from "../directory/data-files";
-import { type FileSystem, NoSpaceError } from "../ports";
+import { type FileSystem, NoSpaceError, type RemoveOptions } from "../ports";
 import { Segment } from "./segment";
 import { FIRST_BATCH_OFFSET, type SegmentHead } from "./segment-format";
 
@@ -123,7 +123,8 @@ export class SegmentList {
     const first = this.segments.findLastIndex(
       (segment) => segment.hasHead && segment.head.previousIndex <= baseIndex,
     );
-    removeSegments(this.fileSystem, this.segments.splice(0, Math.max(0, first)));
+    const obsolete = this.segments.splice(0, Math.max(0, first));
+    removeSegments(this.fileSystem, obsolete, { freesLater: true });
   }
 
   /**
@@ -165,12 +166,16 @@ export class SegmentList {
 }
 
 /** Durably removes segments, oldest first. Throws `FatalError` `write_failed` or `fsync_failed`. */
-export function removeSegments(fileSystem: FileSystem, segments: readonly Segment[]): void {
+export function removeSegments(
+  fileSystem: FileSystem,
+  segments: readonly Segment[],
+  options?: RemoveOptions,
+): void {
   if (segments.length === 0) return;
   for (const segment of segments) {
     segment.close();
     try {
-      fileSystem.remove(segment.name);
+      fileSystem.remove(segment.name, options);
     } catch (error) {
       throw writeFailed(segment.path, error);
     }

@@ -4,7 +4,7 @@ import { FatalError } from "../../model/errors";
 import { type LogIndex, logIndex, type SnapshotInfo, type Term, term } from "../../model/types";
 import { syncFailed, temporaryName, writeFailed } from "../directory/data-files";
 import { withReserve } from "../directory/reserve";
-import { type File, type FileSystem, NoSpaceError } from "../ports";
+import { type File, type FileSystem, NoSpaceError, type RemoveOptions } from "../ports";
 import { END_BYTES, readEnd } from "./snapshot-format";
 
 export interface SnapshotFileOptions {
@@ -184,9 +184,13 @@ export function quarantineSnapshots(fileSystem: FileSystem, names: readonly stri
 /**
  * Removes all other snapshots without a sync. If a crash restores any, the next start removes them.
  */
-export function keepOnly(fileSystem: FileSystem, kept: readonly SnapshotInfo[]): void {
+export function keepOnly(
+  fileSystem: FileSystem,
+  kept: readonly SnapshotInfo[],
+  options?: RemoveOptions,
+): void {
   const names = new Set(kept.map(snapshotName));
   for (const { name } of findSnapshots(fileSystem)) {
-    if (!names.has(name)) fileSystem.remove(name);
+    if (!names.has(name)) fileSystem.remove(name, options);
   }
 }

@@ -196,7 +196,7 @@ export class SnapshotFiles {
   #removeOthers(): void {
     const { fileSystem, onFatal } = this.#options;
     try {
-      keepOnly(fileSystem, this.#published);
+      keepOnly(fileSystem, this.#published, { freesLater: true });
     } catch (error) {
       const fatal = writeFailed(fileSystem.describe(""), error);
       onFatal(fatal);
