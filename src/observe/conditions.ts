@@ -20,7 +20,7 @@ import {
 import { type DiskState, REJECTION_HOLD_MS } from "../model/conditions";
 import { type LogIndex, membersOf, type NodeId, type Term } from "../model/types";
 import type { TransitionFields } from "./machine-tracker";
-import type { ClockAnomaly } from "./stall-detector";
+import { type ClockAnomaly, STALL_MS_MIN } from "./stall-detector";
 import { diagnoseDisk, diskStallMs } from "./why/disk";
 import type { ProgressInputs, QuotaRejection } from "./why/evidence";
 import { explainWrites, type WritesCode } from "./why/writes";
@@ -49,7 +49,9 @@ export class Conditions {
   #commitIndex: LogIndex | null = null;
   /** The term and the time of the last commit. The term is null before this run's first. */
   #commitTerm: Term | null = null;
-  #committedMs = 0;
+  #committedMs = Number.NEGATIVE_INFINITY;
+  /** Since when the commits have followed each other too closely for a pause between them. */
+  #committingSinceMs = 0;
   /** Whether writes have begun to wait since the last commit, and still do. */
   #isWaiting = false;
   /** The previous sample's count, or null if its diagnosis already explained any rejections. */
@@ -89,8 +91,11 @@ export class Conditions {
 
   onClockAnomaly({ amountMs, kind }: ClockAnomaly): void {
     const ms = Math.round(amountMs);
-    if (kind === "paused") this.#note("process", "paused", { kind, ms }, null);
-    else this.#note("process", "clock.jumped", { kind: "clock_set", ms }, null);
+    const nowMs = this.nowMs();
+    const hasKeptCommitting =
+      this.#committingSinceMs <= nowMs - ms && nowMs - this.#committedMs < STALL_MS_MIN;
+    if (kind === "jumped") this.#note("process", "clock.jumped", { kind: "clock_set", ms }, null);
+    else if (!hasKeptCommitting) this.#note("process", "paused", { kind, ms }, null);
   }
 
   onNewHistory(kind: "recovered" | "restored"): void {
@@ -118,6 +123,7 @@ export class Conditions {
       const kind = isNewTerm ? "first_commit" : "resumed";
       this.#note("commits", "resumed", { kind, ms }, commitIndex);
     }
+    if (nowMs - this.#committedMs >= STALL_MS_MIN) this.#committingSinceMs = nowMs;
     this.#commitTerm = currentTerm;
     this.#committedMs = nowMs;
     this.#isWaiting = false;

@@ -1,6 +1,7 @@
 /** The transitions that record blocked writes, the disk, pauses, commit gaps and replacements. */
 import { expect, test } from "bun:test";
 import type { Diagnostics } from "../../src/actors/status/diagnostics";
+import { termAt } from "../../src/machines/raft/log-shape";
 import { REJECTION_HOLD_MS, STALL_SAMPLE_MS } from "../../src/model/conditions";
 import { logIndex, nodeId } from "../../src/model/types";
 import { Conditions } from "../../src/observe/conditions";
@@ -199,6 +200,30 @@ test("records a replaced member once, unless this node was not a member before",
   settle({ a: 1, b: 2, c: 4 });
   settle({ a: 1, b: 2, c: 4, d: 5 });
   expect(recorded).toEqual([["member/4", 3]]);
+});
+
+test.each([
+  [[100, 700, 1_300, 1_900, 2_400], 0],
+  [[100, 700, 2_400], 1],
+  [[100, 700], 1],
+  [[], 1],
+])("a late sample is a pause only if the commits paused too (%j)", (commitsMs, pauses) => {
+  let nowMs = 0;
+  const machines = [];
+  const conditions = new Conditions(
+    () => nowMs,
+    ({ machine }) => machines.push(machine),
+  );
+  const log = { ...followerContext.log, lastIndex: 100 };
+  const currentTerm = termAt(log, logIndex(100));
+  conditions.onRaftStep({ ...followerContext, commitIndex: 0 });
+  for (const [at, atMs] of commitsMs.entries()) {
+    nowMs = atMs;
+    conditions.onRaftStep({ ...followerContext, log, currentTerm, commitIndex: 90 + at });
+  }
+  nowMs = 2_500;
+  conditions.onClockAnomaly({ kind: "paused", amountMs: 2_000, atMs: nowMs });
+  expect(machines.filter((machine) => machine === "process")).toHaveLength(pauses);
 });
 
 const FIRST_OF_RUN = { kind: "first_commit", ms: 0 };
