@@ -31,6 +31,8 @@ export interface ReportData {
   readonly nodes: readonly NodeRecords[];
   /** Endpoints and data directories that could not be read or attributed to a node. */
   readonly failed_sources: readonly FailedSource[];
+  /** The data directories that were read, although they do not show their cluster. */
+  readonly unverified_sources: readonly string[];
 }
 
 export interface FailedSource {

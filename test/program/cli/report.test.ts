@@ -206,6 +206,13 @@ describe("data directories", () => {
     expect(data.failed_sources).toHaveLength(rejected);
   });
 
+  test("says which directory it could not check for its cluster", async () => {
+    const [copy, whole] = [directory([old(1)]), directoryOf(FOUNDED)];
+    const { out } = await report(new TestCli(), "--offline", "--data", copy, "--data", whole);
+    expect(out).toContain(`${copy} has no readable identity.balsa`);
+    expect(out).not.toContain(`${whole} has no`);
+  });
+
   test("reads the directories of a recovered cluster offline, in any order", async () => {
     const paths = [FOUNDED, RECOVERED, OTHER].map(directoryOf);
     const options = paths.flatMap((path) => ["--data", path]);

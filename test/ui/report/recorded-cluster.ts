@@ -169,6 +169,7 @@ export class RecordedCluster {
       responding.length > 0 || !aligned ? 0 : aligned.wall_ms - raw.at(-1).wall_ms + trueOffsetMs;
     return {
       ...{ version: "test", has_keys: false, cluster_id: null, members: null, failed_sources: [] },
+      unverified_sources: [],
       ...{ from_ms: this.#fromMs, to_ms: this.nowMs, created_ms: this.nowMs },
       nodes: nodes.map((node) => ({
         ...node,

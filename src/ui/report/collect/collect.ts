@@ -108,9 +108,13 @@ export async function collect(options: CollectOptions): Promise<Collected> {
     members: sources.members,
     nodes,
     failed_sources: [...unattributed, ...unusable],
+    unverified_sources: options.directories.filter(isUnverified).map(({ path }) => path),
   });
   return { data, errors: failures.map(({ error }) => error) };
 }
+
+const isUnverified = ({ clusterId, transitions }: DirectoryReading): boolean =>
+  clusterId === null && transitions.length > 0;
 
 /** A directory keeps the ID from before a recovery, or the provisional ID of a restore. */
 const inherits = (own: string | null, other: string | null): boolean =>

@@ -7,12 +7,17 @@ import { formatTime, overlaps } from "./moments";
 import { byPosition, type Records } from "./records";
 
 export function findCaveats(records: Records): readonly string[] {
-  const { failed_sources, nodes } = records.data;
+  const { failed_sources, nodes, unverified_sources } = records.data;
   const withoutLoad = nodes.filter(({ load, transitions }) => !load && transitions.length > 0);
   const withoutConditions = withoutLoad.filter(({ responded }) => responded).map(({ id }) => id);
   return [
     ...nodes.flatMap((node) => [...aboutJournal(node, records), ...aboutClock(node, records)]),
     ...aboutFormerMembers(records),
+    ...unverified_sources.map(
+      (path) =>
+        `the directory ${path} has no readable identity.balsa, so its records may be those of ` +
+        "another cluster",
+    ),
     ...(withoutConditions.length > 0
       ? [
           `${records.nodes(withoutConditions)} supplied no load history: an earlier release ` +
