@@ -15,6 +15,7 @@ const FAILURES: ReadonlySet<string> = new Set<RequestErrorCode>([
   "outcome_unknown",
   "timeout",
   "out_of_space",
+  "corrupt_alarm",
 ]);
 
 /** Latency buckets from a microsecond to about a minute, four per power of two. */

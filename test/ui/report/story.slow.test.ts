@@ -203,7 +203,7 @@ test("ends an outage at a write that a node has counted", () => {
   sim.resume(1);
   cluster.write(600);
   const writes = { total: 1, failed: 0, errors: {} };
-  const intervals = [{ wall_ms: nowMs + 7_000, interval_ms: 5_000, writes }];
+  const intervals = [{ wall_ms: nowMs + 7_000, interval_ms: 5_000, entries: 1, writes }];
   const data = cluster.collect();
   const load = { intervals, slow_requests: [] } as unknown as LoadAnswer;
   const [{ outages }] = writeStory({ ...data, nodes: [{ ...data.nodes[0], load }] }).incidents;

@@ -34,7 +34,8 @@ export function findCommits(records: Records): readonly Moment[] {
   const seen = records.all("commits").filter((each) => causeOf(each) && records.isByLeader(each));
   const counted = records.data.nodes
     .flatMap(({ load }) => load?.intervals ?? [])
-    .filter(({ writes }) => writes.total > writes.failed);
+    // A client's mistake does not count as a failure, but it commits no entry.
+    .filter(({ entries, writes }) => entries > 0 && writes.total > writes.failed);
   return [
     ...seen.map(({ wall_ms }) => around(wall_ms)),
     ...counted.map(({ interval_ms, wall_ms }) => between(wall_ms - interval_ms, wall_ms)),
@@ -48,6 +49,18 @@ export function endByCommit({ end, start }: Stretch, commits: readonly Moment[])
   return isWithin ? between(start.latestMs, commit.latestMs) : end;
 }
 
+/** Returns the periods in which a peer found nothing listening on a node's port. */
+export const findNotListening = (records: Records, id: number): readonly Period[] =>
+  records.ids
+    .flatMap((peer) => records.spans(peer, `link/${id}`, (to) => to === "backoff"))
+    .flatMap(({ inside, toMs }) =>
+      inside.flatMap((each, at) =>
+        causeOf(each, "not_listening")
+          ? [{ fromMs: each.wall_ms, toMs: inside[at + 1]?.wall_ms ?? toMs }]
+          : [],
+      ),
+    );
+
 /** Returns the periods in which a node's journal, or a refused connection, shows what it did. */
 function findKnown(records: Records, id: number, absences: readonly Absence[]): readonly Period[] {
   const runs = records.runs(id);
@@ -59,16 +72,7 @@ function findKnown(records: Records, id: number, absences: readonly Absence[]): 
     );
     return { fromMs, toMs: Math.max(toMs, ...ends.map((each) => each.toMs)) };
   });
-  const refused = records.ids
-    .flatMap((peer) => records.spans(peer, `link/${id}`, (to) => to === "backoff"))
-    .flatMap(({ inside, toMs }) =>
-      inside.flatMap((each, at) =>
-        causeOf(each, "not_listening")
-          ? [{ fromMs: each.wall_ms, toMs: inside[at + 1]?.wall_ms ?? toMs }]
-          : [],
-      ),
-    );
-  return [...own, ...refused];
+  return [...own, ...findNotListening(records, id)];
 }
 
 /** A leader needs a majority, so it appears in the records at any other time. */
@@ -119,5 +123,5 @@ export function divide({ end, start }: Stretch, blindSpots: readonly Gap[]) {
     })
     // The moments next to a gap, such as the start of a node, are no outage of their own.
     .filter((each) => each.end.earliestMs - each.start.latestMs > (longGaps[0] ? VAGUE_MS_MIN : 0));
-  return { outages, gaps: outages.length + longGaps.length > 0 ? longGaps : gaps };
+  return { outages, gaps: outages.length === 1 || longGaps.length > 0 ? longGaps : gaps };
 }

@@ -8,6 +8,7 @@ import {
   endByCommit,
   findBlindSpots,
   findCommits,
+  findNotListening,
   type Gap,
   type Stretch,
 } from "./evidence";
@@ -122,11 +123,12 @@ export function findInterruptions(
   );
   const total = groups.map((group): Interruption => {
     const lapse = merge(group);
-    const end = endByCommit(lapse, commits);
+    // A leader that rejects writes still commits other entries.
+    const end = rejects(lapse.blocked) ? lapse.end : endByCommit(lapse, commits);
     // A leader that went on in its term shows that there was no other one.
     const hasContinued = lapse.toMs < lapse.before.toMs || rejects(lapse.blocked);
     const parts = divide({ ...lapse, end }, hasContinued ? [] : blindSpots);
-    const missing = parts.outages.flatMap((each) => findMissing(records, each, absences));
+    const missing = parts.outages[0] ? findMissing(records, parts.outages[0], absences) : [];
     return { ...lapse, end, toMs: Math.max(lapse.fromMs, end.atMs), ...parts, missing };
   });
   const partial = found
@@ -216,11 +218,14 @@ function boundBlock(records: Records, span: Span, tenure: Tenure) {
 function findMissing(records: Records, { end, start }: Stretch, absences: readonly Absence[]) {
   const middleMs = (start.atMs + Math.min(end.atMs, records.endMs)) / 2;
   const voters = records.votersAt(middleMs);
-  const missing = absences
-    .filter((each) => each.kind !== "silent" && overlaps(each, instant(middleMs)))
-    .map(({ node }) => node);
-  const left = voters.filter((id) => !missing.includes(id));
-  return left.length < quorumOf(voters) ? voters.filter((id) => missing.includes(id)) : [];
+  // A node whose own journal does not show its return may have run without contact.
+  const recorded = absences.filter(({ ending }) => ending === "started" || ending === "resumed");
+  const missing = voters.filter((id) =>
+    [...recorded.filter(({ node }) => node === id), ...findNotListening(records, id)].some((each) =>
+      overlaps(each, instant(middleMs)),
+    ),
+  );
+  return voters.length - missing.length < quorumOf(voters) ? missing : [];
 }
 
 function merge(group: readonly [Lapse, ...Lapse[]]): Lapse {

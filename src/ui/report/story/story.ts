@@ -248,7 +248,7 @@ function describeIncident(incident: FaultWithEffects, records: Records): readonl
 }
 
 function describeQuorum({ missing }: Interruption, records: Records): readonly string[] {
-  const verb = new Set(missing).size === 1 ? "was" : "were";
+  const verb = missing.length === 1 ? "was" : "were";
   const absent = `${records.nodes(missing)} ${verb} down or frozen`;
   return missing.length > 0 ? [`for a time, ${absent}, so there was no quorum`] : [];
 }
