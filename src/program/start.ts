@@ -9,7 +9,7 @@ export async function start(args: readonly string[]): Promise<number> {
   // Only a supervisor of `balsa dev` starts such a node, with an IPC channel.
   const isDevNode = args[0] === "dev-node" && process.send !== undefined;
   const isServer = args[0] === "serve" || args[0] === "restore";
-  if (isServer) restartBinary(args, inheritance);
+  if (isServer) restartBinary(inheritance);
   if (isServer || isDevNode) {
     // Handle stop signals before the slow imports, so that a node can always exit cleanly.
     listenForStop();

@@ -2,6 +2,7 @@
  * Makes a node's runtime optimize code early. With JavaScriptCore's defaults, the code of a write
  * is slow for its first several hundred calls, which take a quiet cluster minutes or hours.
  */
+import { readFileSync, realpathSync } from "node:fs";
 import type { Inheritance } from "../cli/spawn";
 
 /**
@@ -23,18 +24,25 @@ const hasCompilerEnv = (): boolean =>
 
 /**
  * The binary has no launcher, so it executes itself again with `COMPILER_ENV`, under the same
- * process ID. That closes inherited descriptors such as the one of `--restore <(…)`, so it is done
- * only if there are none, which only Linux can tell.
+ * process ID. That closes inherited descriptors such as the one of `--restore /dev/fd/9`, so it is
+ * done only if there are none, which only Linux can tell.
  */
-export function restartBinary(args: readonly string[], { descriptors }: Inheritance): void {
+export function restartBinary({ descriptors }: Inheritance): void {
   if (!Bun.isStandaloneExecutable || hasCompilerEnv()) return;
   if (process.platform !== "linux" || descriptors.length > 0) return;
   try {
-    const environment = { ...COMPILER_ENV, ...process.env };
-    process.execve?.(process.execPath, [process.argv0, ...args], environment);
+    // Unlike `process.argv`, this also works if the binary was passed to the dynamic loader.
+    const command = readFileSync("/proc/self/cmdline", "utf8").split("\0").slice(0, -1);
+    process.execve?.(findInvokedFile(command), command, { ...COMPILER_ENV, ...process.env });
   } catch {
     // An upgrade may just have removed the file. The node also works without the variables.
   }
+}
+
+/** Prefers the symbolic link that started this process, because the process is named after it. */
+function findInvokedFile([name = ""]: readonly string[]): string {
+  const file = Bun.which(name);
+  return file !== null && realpathSync(file) === process.execPath ? file : process.execPath;
 }
 
 /** Postpones compilation until `resumeCompilation`. */
