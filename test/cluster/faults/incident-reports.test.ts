@@ -183,7 +183,7 @@ test("names slow disks, which delay writes but fail none", () =>
     },
     ({ outages, text }, { failures, outageMs }) => {
       expect(failures).toBe(0);
-      expect(text).toContain("none failed, and the slowest took");
+      expect(text).toContain("syncs took about");
       for (const { min_ms } of outages) expect(min_ms).toBeLessThan(outageMs + WRITER_ERROR_MS);
     },
   ));

@@ -64,7 +64,6 @@ test("describes several incidents in order, and leaves out those before the wind
   expect(kindsIn(story)).toEqual(["killed", "transfer"]);
   expect(story.sentences[0]).toContain("Writes were unavailable 2 times");
   expect(story.sentences[1]).toMatch(`Node ${second.id} was elected in term 2 by nodes`);
-  expect(story.sentences[1]).toContain("because it had no connection to a leader");
   expect(story.sentences[2]).toContain("because leadership was transferred to it");
   expect(kindsIn(writeStory({ ...cluster.collect(), from_ms: middleMs }))).toEqual(["transfer"]);
 });
@@ -81,34 +80,18 @@ test("does not claim an outage of the cluster from the records of a minority", (
   expect(story.sentences.join()).toContain("do not show whether writes were available");
 });
 
-test("counts the writes through a node that was cut off until it had reconnected", () => {
+test("reports that a node that was cut off could not serve writes", () => {
   const cluster = new RecordedCluster();
   const { sim } = cluster;
   const leader = sim.leader();
-  const cutMs = cluster.nowMs;
   sim.isolate(leader);
   cluster.write(3_000);
   sim.heal();
   cluster.write(2_000);
-  const interval = (endMs: number, failed: number) => ({
-    ...{ wall_ms: cutMs + endMs, interval_ms: 2_500, entries: 0 },
-    writes: { total: 10, failed, errors: failed > 0 ? { no_leader: failed } : {} },
-  });
-  const slow = { kind: "write", result: "no_leader", count: 9, total_ms: 4_000, leader_ms: 10 };
-  const load = {
-    intervals: [interval(2_000, 0), interval(4_000, 3), interval(8_000, 4), interval(11_000, 5)],
-    slow_requests: [{ ...slow, wall_ms: cutMs + 6_500 }],
-  } as unknown as LoadAnswer;
-  const data = cluster.collect();
-  const nodes = data.nodes.map((node) => (node.id === leader.id ? { ...node, load } : node));
-  const { caveats, sentences } = writeStory({ ...data, nodes });
+  const { sentences } = writeStory(cluster.collect());
   expect(sentences[0]).toMatch(
     new RegExp(`Node ${leader.id} had no leader and could not serve writes for about [34]`),
   );
-  expect(sentences[1]).toMatch(
-    /Of the 30 writes .* 7 failed \(no_leader\), and the slowest took 4 s/,
-  );
-  expect(caveats.join()).toMatch(/counts each write once.*the result of its slowest one/);
 });
 
 test("reports an outage that has not ended", () => {

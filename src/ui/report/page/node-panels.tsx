@@ -18,7 +18,8 @@ export function NodesPanel({ data }: { data: ReportData }) {
   const expected = data.nodes.filter(({ id }) => !data.members?.removed.includes(id));
   const responded = expected.filter((node) => node.responded).length;
   const created = `${formatDateTime(data.created_ms)} ${TIME_ZONE}`;
-  const note = `${responded} of ${expected.length} responded at ${created}`;
+  const count = `${responded} of ${expected.length} responded at ${created}`;
+  const note = responded > 0 ? count : "no data from a running node";
   return (
     <Panel id="nodes" title="Nodes" note={note}>
       {data.nodes.length > 0 && (

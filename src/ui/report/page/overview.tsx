@@ -43,9 +43,6 @@ export function Overview({ model }: { model: ReportModel }) {
 
 function Summary({ model }: { model: ReportModel }) {
   const { caveats, incidents, sentences } = model.content.story;
-  // The first sentences sum up the incidents, which adds nothing to their lines.
-  const needsSummary =
-    incidents.length === 0 || !model.content.data.nodes.some(({ responded }) => responded);
   return (
     <>
       {incidents.length > 0 && (
@@ -69,7 +66,7 @@ function Summary({ model }: { model: ReportModel }) {
           ))}
         </ol>
       )}
-      {needsSummary && <p class="story">{sentences[0]}</p>}
+      <p class="story">{sentences[0]}</p>
       {caveats.length > 0 && (
         <details class="folded caveats">
           <summary>What the records cannot tell</summary>

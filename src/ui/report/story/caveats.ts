@@ -20,8 +20,8 @@ export function findCaveats(records: Records): readonly string[] {
     ),
     ...(withoutConditions.length > 0
       ? [
-          `${records.nodes(withoutConditions)} supplied no load history: an earlier release ` +
-            "records neither that nor pauses, slow disks and rejected writes",
+          `${records.nodes(withoutConditions)} supplied no load history, and an earlier ` +
+            "release also records no pauses, slow disks or rejected writes",
         ]
       : []),
     ...(failed_sources.length > 0 ? ["some endpoints or data directories could not be read"] : []),
@@ -39,23 +39,17 @@ function aboutJournal(
 ): readonly string[] {
   const [first] = records.runs(id);
   const node = records.nodes([id]);
-  // Nothing can respond under the ID of a former member.
-  const isSilent = !responded && isMember(id, records);
   if (first === undefined) {
-    if (!responded && !isSilent) return [];
-    return responded
-      ? [`${node} supplied no timeline`]
-      : [
-          `${node} did not respond, so only its peers' records describe it: add its data ` +
-            "directory with --data",
-        ];
+    if (responded) return [`${node} supplied no timeline`];
+    return isMember(id, records)
+      ? [`only its peers' records describe ${node}: add its data directory with --data`]
+      : [];
   }
   // A successor continues the sequence numbers of the node that it has replaced.
   const isFirst =
     first.transitions[0]?.seq === 1 || (first.start && records.all(`member/${id}`).length > 0);
   const isTruncated = !isFirst && first.fromMs > records.data.from_ms;
   return [
-    ...(isSilent ? [`${node} did not respond, so its load is not known`] : []),
     ...(isTruncated
       ? [`the records of ${node} before ${formatTime(first.fromMs)} are missing`]
       : []),

@@ -38,19 +38,17 @@ function findEpisodes(records: Records, condition: Condition): readonly Fault[] 
   const spans = records.ids
     .flatMap((id) => records.spans(id, machine, (state) => states.includes(state)))
     .map((span) => {
-      // The change happened up to one sample earlier.
-      const fromMs = changedMs(span.first) - STALL_SAMPLE_MS / 2;
+      const fromMs = changedMs(span.first);
       // A stall ends with its last sync, whenever the disk was slow before.
       const endMs = span.left && span.left.from === "slow" ? changedMs(span.left) : span.toMs;
       return { ...span, fromMs, toMs: Math.max(fromMs, endMs) };
     });
   return groupOverlapping(spans, RELAPSE_MS_MAX).map((group) => {
     const [nodes, period] = [[...new Set(group.map(({ node }) => node))], cover(group)];
-    const [title, start] = [
-      condition.title(nodes, group),
-      around(period.fromMs, STALL_SAMPLE_MS, STALL_SAMPLE_MS),
-    ];
-    const since = formatTime(period.fromMs);
+    const title = condition.title(nodes, group);
+    // The change happened up to one sample before its record, and a sample can be late.
+    const start = around(period.fromMs, STALL_SAMPLE_MS * 1.5, STALL_SAMPLE_MS / 2);
+    const since = `about ${formatTime(period.fromMs)}`;
     const isEndRecorded = group.some(({ left, toMs }) => left !== null && toMs === period.toMs);
     // A node notices a recovery late, so the condition may have ended already.
     const time =

@@ -7,7 +7,7 @@ export type FaultKind =
   | "shutdown"
   /** The node stopped itself after an error. */
   | "failed"
-  /** The process exited, and its journal is not available. */
+  /** The process exited, and no journal of its own covers that time. */
   | "exited"
   /** The node stopped responding, and its journal is not available. */
   | "silent"
@@ -30,7 +30,7 @@ export type FaultKind =
   | "transfer"
   /** The records do not show whether a leader kept working. */
   | "gap"
-  /** The records show an election or an outage, but no cause. */
+  /** The records show an election or an outage, but no single cause. */
   | "unexplained";
 
 export interface Fault extends Period {

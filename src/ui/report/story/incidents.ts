@@ -7,7 +7,15 @@ import { findConditions, rejectionOf } from "./conditions";
 import type { Fault, FaultKind } from "./faults";
 import { findTenures, HANDOVER_MS_MAX } from "./leaders";
 import { describeMembers, findMemberChanges } from "./members";
-import { around, cover, formatMoment, groupOverlapping, onsetOf, overlaps } from "./moments";
+import {
+  around,
+  cover,
+  formatMoment,
+  groupOverlapping,
+  onsetOf,
+  overlaps,
+  type Period,
+} from "./moments";
 import { findInterruptions, type Interruption } from "./outages";
 import { findPartitions } from "./partitions";
 import type { Records } from "./records";
@@ -16,6 +24,8 @@ import { describeStops } from "./stops";
 export interface FaultWithEffects {
   readonly fault: Fault;
   readonly interruptions: readonly Interruption[];
+  /** The other faults that were in progress during its outages. */
+  readonly concurrent: readonly Fault[];
 }
 
 export function findIncidents(records: Records) {
@@ -45,10 +55,30 @@ export function findIncidents(records: Records) {
     const cause = blame(records, interruption, faults);
     effects.set(cause, [...(effects.get(cause) ?? []), interruption]);
   }
-  const incidents = [...effects].map(
-    ([fault, interruptions]): FaultWithEffects => ({ fault, interruptions }),
-  );
+  const incidents = [...effects].map(([fault, interruptions]): FaultWithEffects => {
+    const isConcurrent = (other: Fault): boolean =>
+      other !== fault && interruptions.some((each) => isDuringOutage(other, each));
+    return { fault, interruptions, concurrent: faults.filter(isConcurrent).sort(byStart) };
+  });
   return { incidents, tenures };
+}
+
+const byStart = (a: Fault, b: Fault): number => a.fromMs - b.fromMs;
+
+const isDuringOutage = ({ fromMs, toMs }: Period, { outages }: Interruption): boolean =>
+  outages.some(({ end, start }) => fromMs < end.earliestMs && toMs > start.latestMs);
+
+/** A cluster normally has a leader this long after a fault has ended. */
+const ELECTION_MS_MAX = 3_000;
+
+/** Whether an outage continued well after a fault had ended, while another one was in progress. */
+function outlasts(interruption: Interruption, fault: Fault, all: readonly Fault[], endMs: number) {
+  const fromMs = fault.toMs + ELECTION_MS_MAX;
+  const isLater = (other: Fault): boolean =>
+    other.toMs > fromMs && isDuringOutage(other, interruption);
+  return (
+    isDuringOutage({ fromMs, toMs: endMs }, interruption) && fromMs < endMs && all.some(isLater)
+  );
 }
 
 function findRefusals(records: Records, links: readonly LostLink[]): readonly Fault[] {
@@ -127,6 +157,8 @@ function blame(records: Records, interruption: Interruption, faults: readonly Fa
     nearest([...ABSENT, "cut_off"], STALL_SAMPLE_MS, beganThen) ??
     (isStall ? nearest(["slow_disk"], DISK_NOTICE_MS_MAX) : undefined) ??
     nearest(["recovered"], 0);
+  if (cause && outlasts(interruption, cause, faults, records.endMs))
+    return own("unexplained", "an outage with several possible causes began");
   if (cause !== undefined) return cause;
   if (outages.length === 0) return { ...own("gap", "the records have a gap"), sentences: [] };
   const symptom = blocked

@@ -142,6 +142,9 @@ function describeOrigins(records: Records, changes: readonly MemberChange[]): re
         ...(cause.kind === "recovered" && removed.length > 0
           ? [`the recovery removed ${records.nodes(removed)}`]
           : []),
+        ...(cause.kind === "restored"
+          ? ["a restore founds a new cluster, so an outage before it is not in these records"]
+          : []),
       ],
       caveat: "the records do not show whether a recovery or a restore has lost writes",
     };

@@ -93,8 +93,9 @@ export const VAGUE_MS_MIN = 2_000;
 /** Formats a time as "at 14:03:27". An uncertain one is never given without saying so. */
 export function formatMoment({ atMs, earliestMs, latestMs }: Moment, preposition = "at"): string {
   const widthMs = latestMs - earliestMs;
+  const isExact = Math.floor(earliestMs / 1_000) === Math.floor(latestMs / 1_000);
   if (widthMs <= VAGUE_MS_MIN)
-    return `${preposition} ${widthMs > 1_000 ? "about " : ""}${formatTime(atMs)}`;
+    return `${preposition} ${isExact ? "" : "about "}${formatTime(atMs)}`;
   const range = earliestMs > 0 ? `between ${formatTime(earliestMs)} and` : "before";
   return `${preposition === "at" ? "" : "starting "}${range} ${formatTime(latestMs)}`;
 }

@@ -47,6 +47,8 @@ export const byPosition = (a: Membership, b: Membership): number =>
 export const quorumOf = (voters: readonly number[]): number => Math.floor(voters.length / 2) + 1;
 
 export class Records {
+  /** The time of the oldest record. */
+  readonly beginMs: number;
   /** The last time that the records cover. */
   readonly endMs: number;
   /** The largest error in the difference of two times that two nodes recorded. */
@@ -82,12 +84,15 @@ export class Records {
     const lastMs = this.ids.map(
       (id) => this.runs(id).findLast(covers)?.transitions.at(-1)?.wall_ms ?? 0,
     );
+    this.beginMs = Math.min(...this.ids.map((id) => this.runs(id)[0]?.fromMs ?? NEVER_MS));
     this.endMs = Math.max(...lastMs, nodes.some((node) => node.responded) ? created_ms : 0);
     this.clockErrorMs = 2 * Math.max(0, ...errorsMs);
     this.#names = findNames(nodes);
     this.memberships = this.all("membership").flatMap((record) => {
       const { learners = [], nodes: voters = [] } = causeOf(record, "members") ?? {};
-      const position = { history: this.historyAt(record.wall_ms), index: record.index ?? 0 };
+      const index = record.index ?? 0;
+      // A node that joins after a recovery also begins with the founding members.
+      const position = { history: index === 0 ? 0 : this.historyAt(record.wall_ms), index };
       return voters.length > 0 ? [{ record, ...position, voters, learners }] : [];
     });
   }

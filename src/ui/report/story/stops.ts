@@ -27,7 +27,7 @@ const TITLES: Readonly<Record<Absence["kind"], string>> = {
 
 const CAVEATS: Readonly<Partial<Record<Absence["kind"], string>>> = {
   killed: "a kill, a crash and a power failure leave the same records: see the system log of",
-  exited: "only a node's own journal shows why it stopped, and it is missing for",
+  exited: "the records do not distinguish a shutdown, a kill and a crash of",
   silent: "the records do not distinguish a freeze, a network fault and a power failure of",
   frozen: "the records do not distinguish a suspension, a lack of CPU and blocking work in",
 };

@@ -9,14 +9,13 @@
  */
 
 import { duration, formatCount } from "../../../base/wording";
-import { describeCause } from "../../../model/causes";
 import { causeOf } from "../causes";
 import type { ReportData } from "../data";
 import { findCaveats } from "./caveats";
 import type { FaultKind } from "./faults";
 import { type FaultWithEffects, findIncidents } from "./incidents";
 import type { Tenure } from "./leaders";
-import { describeWrites, findSlowWriteCaveats, hasLoadAt, writesIn } from "./load";
+import { COUNT_CAVEAT, countWrites, describeWrites } from "./load";
 import { cover, formatDate, formatTime, NEVER_MS, overlaps, type Period } from "./moments";
 import {
   type Bounds,
@@ -86,12 +85,16 @@ export function writeStory(data: ReportData): Story {
   const shown = mostSerious(incidents, window);
   const omitted = incidents.length - shown.length;
   const shorter = formatCount(omitted, "shorter incident", "shorter incidents");
-  const summary =
-    found.length === 0 ? describeQuiet(records, tenures, window) : summarize(records, found);
+  const writes = countWrites(data);
+  const summary = [
+    ...(found.length === 0
+      ? describeQuiet(records, tenures, window)
+      : summarize(records, found, tenures, (writes?.failed ?? 0) > 0)),
+    ...(writes ? [describeWrites(writes, formatPeriod(writes, data))] : []),
+  ];
   const caveats = [
-    ...found
-      .filter((_, at) => shown.some((each) => each === incidents[at]))
-      .flatMap((each) => caveatsOf(each, data)),
+    ...found.filter((_, at) => shown.some((each) => each === incidents[at])).flatMap(caveatsOf),
+    ...(writes ? [COUNT_CAVEAT] : []),
     ...findCaveats(records),
   ];
   return {
@@ -127,17 +130,12 @@ function mostSerious(incidents: readonly Incident[], window: Period): readonly I
   );
 }
 
-const affectsLatency = (kind: FaultKind): boolean => kind === "slow_disk" || kind === "overload";
-
-/** Returns the time in which writes were affected. A node that keeps running holds its own. */
-function affectedPeriod(incident: FaultWithEffects): Period | null {
-  const { fault, interruptions } = incident;
-  if (affectsLatency(fault.kind) || fault.kind === "cut_off" || fault.kind === "frozen")
-    return periodOf(incident);
-  return interruptions.length > 0 ? cover(interruptions) : null;
-}
-
-function summarize(records: Records, found: readonly FaultWithEffects[]): readonly string[] {
+function summarize(
+  records: Records,
+  found: readonly FaultWithEffects[],
+  tenures: readonly Tenure[],
+  hasFailedWrites: boolean,
+): readonly string[] {
   const hasGap = found.flatMap((each) => each.interruptions).some(({ gaps }) => gaps.length > 0);
   const outages = found.flatMap((each) => outagesOf(each, records));
   const titles = found.map(({ fault }) => fault.title);
@@ -157,20 +155,28 @@ function summarize(records: Records, found: readonly FaultWithEffects[]): readon
   const isUnstable = found.some(({ fault }) => fault.kind === "unstable");
   const doubt = "the records are incomplete, so an outage of writes may be missing";
   const isComplete = !hasGap && !isUnstable;
-  const strained = found.filter(({ fault }) => affectsLatency(fault.kind));
-  const slowestMs = Math.max(
-    0,
-    ...strained.map(({ fault }) => writesIn(records.data, fault)?.slowestMs ?? 0),
-  );
-  const delays = slowestMs > 0 ? [`writes were delayed by up to ${duration(slowestMs)}`] : [];
+  const unled = describeBeginning(records, found, tenures);
+  const isUnaffected = isComplete && !hasFailedWrites && effects.length + unled.length === 0;
   return [
     causes,
     ...effects,
-    ...(isComplete && effects.length === 0 ? ["the records show no outage of writes"] : []),
+    ...unled,
+    ...(isUnaffected ? ["the records show no outage of writes"] : []),
     ...(isBrief ? found.flatMap(({ fault }) => fault.localEffect ?? []) : []),
-    ...delays,
     ...(isComplete ? [] : [doubt]),
   ];
+}
+
+/** Outages lie between leaders, so none is found for an incident before the first one. */
+function describeBeginning(
+  { beginMs, data }: Records,
+  found: readonly FaultWithEffects[],
+  [first]: readonly Tenure[],
+): readonly string[] {
+  if (first === undefined) return ["the records show no leader"];
+  if (found.every(({ fault }) => fault.fromMs >= first.start.earliestMs)) return [];
+  const [begin, led] = [beginMs, first.fromMs].map((atMs) => formatInWindow(atMs, data));
+  return [`the records begin at ${begin}, and show no leader before ${led}`];
 }
 
 function describeQuiet(
@@ -182,9 +188,8 @@ function describeQuiet(
     return ["no node supplied records, so this report cannot show what happened"];
   }
   const format = (atMs: number): string => formatInWindow(atMs, records.data);
-  const between = ({ fromMs, toMs }: Period): string =>
-    `between ${format(fromMs)} and ${format(toMs)} UTC`;
-  const beginMs = Math.min(...records.ids.map((id) => records.runs(id)[0]?.fromMs ?? NEVER_MS));
+  const between = (period: Period): string => formatPeriod(period, records.data);
+  const { beginMs } = records;
   const begin = window.fromMs < beginMs ? [`they begin at ${format(beginMs)}`] : [];
   const fromMs = Math.max(window.fromMs, beginMs);
   const toMs = Math.min(window.toMs, records.endMs);
@@ -194,14 +199,13 @@ function describeQuiet(
   const tenure = tenures.findLast((each) => overlaps(each, window));
   if (tenure === undefined) return [...quiet, "the records show no leader in that time"];
   const since = tenure.fromMs < window.fromMs ? "throughout" : `from ${format(tenure.fromMs)}`;
-  const writes = describeWrites(records, window, "in");
-  return [...quiet, `${records.nodes([tenure.leader])} was the leader ${since}`, ...writes];
+  return [...quiet, `${records.nodes([tenure.leader])} was the leader ${since}`];
 }
 
 function describeSilence({ data, endMs }: Records): readonly string[] {
   if (endMs === 0 || data.nodes.some(({ responded }) => responded)) return [];
   const end = formatInWindow(endMs, data);
-  return [`no node responded, and the journals end at ${end}, so nothing later is known`];
+  return [`this report has only journals, which end at ${end}, so nothing later is known`];
 }
 
 function describeDamage({ data, nodes }: Records): readonly string[] {
@@ -219,8 +223,11 @@ function formatInWindow(atMs: number, { created_ms, from_ms }: ReportData): stri
   return isSameDay ? formatTime(atMs) : `${formatDate(atMs)} ${formatTime(atMs)}`;
 }
 
+const formatPeriod = ({ fromMs, toMs }: Period, data: ReportData): string =>
+  `between ${formatInWindow(fromMs, data)} and ${formatInWindow(toMs, data)} UTC`;
+
 function describeIncident(incident: FaultWithEffects, records: Records): readonly string[] {
-  const { fault, interruptions } = incident;
+  const { concurrent, fault, interruptions } = incident;
   const effects = interruptions.flatMap((interruption) => {
     const { blocked, elected, toMs } = interruption;
     const unelected =
@@ -232,17 +239,15 @@ function describeIncident(incident: FaultWithEffects, records: Records): readonl
       ...unelected,
     ];
   });
-  const affected = affectedPeriod(incident);
-  const isCounted = affected && hasLoadAt(records.data, affected.fromMs);
-  const writes = isCounted ? describeWrites(records, affected) : [];
+  const titles = [...new Set(concurrent.map(({ title }) => title))].join("; ");
   const date = formatDate(fault.fromMs);
   const began = date === formatDate(records.data.to_ms) ? [] : [`this began on ${date}`];
   return [
     ...fault.sentences,
     ...began,
     ...effects,
+    ...(titles ? [`the outage overlaps these incidents: ${titles}`] : []),
     ...(fault.localEffect ? [fault.localEffect] : []),
-    ...writes,
     ...(fault.endings ?? []),
   ];
 }
@@ -256,40 +261,25 @@ function describeQuorum({ missing }: Interruption, records: Records): readonly s
 function describeElection({ campaign, leader, term, won }: Tenure, records: Records): string {
   const voters = causeOf(won, "won")?.nodes;
   const by = voters ? ` by ${records.nodes(voters)}` : "";
-  const cause = causeOf(campaign, "no_connection", "no_contact", "only_voter");
-  const why = causeOf(campaign, "chosen")
-    ? "leadership was transferred to it"
-    : cause && describeCause(cause, { ...records.voiceOf(leader), self: "it" });
   const election = `${records.nodes([leader])} was elected in term ${term}${by}`;
-  return why ? `${election}, because ${why}` : election;
+  // The timeout that began the last campaign does not explain the time without a leader.
+  const wasChosen = causeOf(campaign, "chosen") !== null;
+  return wasChosen ? `${election}, because leadership was transferred to it` : election;
 }
 
-function caveatsOf(incident: FaultWithEffects, data: ReportData): readonly string[] {
+function caveatsOf(incident: FaultWithEffects): readonly string[] {
   const { fault } = incident;
   const interruptions = incident.interruptions.filter(({ outages }) => outages.length > 0);
-  const ofLoad = interruptions.map((interruption) => {
-    const writes = writesIn(data, interruption);
-    if (writes === null || !hasLoadAt(data, interruption.fromMs))
-      return "nodes keep their load for an hour while they run, so writes may be uncounted";
-    return writes.total === 0
-      ? `no node recorded a write around ${formatTime(interruption.fromMs)}, ` +
-          "so that outage may not have affected any client"
-      : null;
-  });
   const hasElection = interruptions.some(({ elected }) => elected) && fault.kind !== "transfer";
   const ofClients =
     "an outage is the time in which the cluster could not commit: a client of the " +
-    "failed node may have waited longer, and requests that reached no running node are " +
-    "not counted";
+    "failed node may have waited longer";
   const ofBounds =
     "nodes notice the start and the end of an outage with a delay, so its length is an " +
     "estimate: the range gives the shortest and the longest time that the records allow";
-  const affected = affectedPeriod(incident);
   return [
     fault.caveat,
     interruptions.length > 0 ? ofBounds : null,
     hasElection ? ofClients : null,
-    ...ofLoad,
-    ...(affected ? findSlowWriteCaveats(data, affected) : []),
   ].filter((each) => typeof each === "string");
 }
