@@ -90,7 +90,7 @@ test("reports that a node that was cut off could not serve writes", () => {
   cluster.write(2_000);
   const { sentences } = writeStory(cluster.collect());
   expect(sentences[0]).toMatch(
-    new RegExp(`Node ${leader.id} had no leader and could not serve writes for about [34]`),
+    new RegExp(`Node ${leader.id} could not serve writes for about [34]`),
   );
 });
 
@@ -367,7 +367,7 @@ test("does not date a kill by the freeze before it", () => {
   cluster.sim.kill(follower);
   cluster.write(1_200);
   const [{ text }] = writeStory(cluster.collect()).incidents;
-  expect(text).toMatch(/stopped responding .*, and was killed, .* then or later/);
+  expect(text).toMatch(/stopped responding .*, and was killed, .*, possibly after hanging/);
 });
 
 test("shows a stall before the first sample apart from the start", () => {

@@ -11,6 +11,7 @@ import {
   formatLength,
   formatMoment,
   formatTime,
+  formatUpperBound,
   groupOverlapping,
   NEVER_MS,
 } from "./moments";
@@ -55,7 +56,7 @@ function findEpisodes(records: Records, condition: Condition): readonly Fault[] 
       period.toMs === NEVER_MS
         ? `${group.length > 1 ? "at times " : ""}from ${since} on, with no recorded end`
         : group.length > 1
-          ? `at times between ${since} and ${formatTime(period.toMs)}`
+          ? `at times between ${since} and ${formatUpperBound(period.toMs)}`
           : `from ${since} ${formatLength(period, isEndRecorded)}`;
     const sentences = [`${title} ${time}${detail?.(group) ?? ""}`];
     return { kind, nodes, title, start, sentences, ...period, ...(caveat && { caveat }) };
@@ -155,7 +156,9 @@ export function rejectionOf({ before, blocked, fromMs, start, toMs }: Interrupti
       caveat: `the records do not show which keys filled or freed the quota${smaller}`,
     }),
     ...(left?.to === "flowing" && {
-      endings: [`writes were accepted again by ${formatTime(left.wall_ms)}${describeUsage(left)}`],
+      endings: [
+        `writes were accepted again by ${formatUpperBound(left.wall_ms)}${describeUsage(left)}`,
+      ],
     }),
   };
 }

@@ -4,7 +4,15 @@ import { causeOf } from "../causes";
 import { peerOf } from "../runs";
 import type { Fault } from "./faults";
 import { subjectOf, type Tenure } from "./leaders";
-import { around, cover, formatTime, groupOverlapping, instant, NEVER_MS } from "./moments";
+import {
+  around,
+  cover,
+  formatTime,
+  formatUpperBound,
+  groupOverlapping,
+  instant,
+  NEVER_MS,
+} from "./moments";
 import { byPosition, type Records } from "./records";
 
 export interface MemberChange {
@@ -110,7 +118,7 @@ export function describeMembers(
 }
 
 const formatChange = ({ atMs, isDated }: MemberChange): string =>
-  `${isDated ? "at" : "by"} ${formatTime(atMs)}`;
+  isDated ? `at ${formatTime(atMs)}` : `by ${formatUpperBound(atMs)}`;
 
 const findPromotion = (id: number, changes: readonly MemberChange[]): MemberChange | undefined =>
   changes.find(({ change, node }) => node === id && change === "promoted");
@@ -185,7 +193,7 @@ function describeReplacement(
     endings: [
       votingMs === undefined
         ? "it had not become a voter by the end of the records"
-        : `it had caught up and become a voter by ${formatTime(votingMs)}`,
+        : `it had caught up and become a voter by ${formatUpperBound(votingMs)}`,
     ],
     ...(isDamaged && { caveat: `the log of ${records.nodes([node])} describes the damage` }),
   };

@@ -85,6 +85,10 @@ export function subtract(period: Period, others: readonly Period[]): readonly Pe
 /** Formats the time of day in UTC, such as "14:03:27". */
 export const formatTime = (atMs: number): string => new Date(atMs).toISOString().slice(11, 19);
 
+/** Rounds up to the second, so that "by 14:03:28" stays true. */
+export const formatUpperBound = (atMs: number): string =>
+  formatTime(Math.ceil(atMs / 1_000) * 1_000);
+
 export const formatDate = (atMs: number): string => new Date(atMs).toISOString().slice(0, 10);
 
 /** Bounds that are further apart than this make an estimate misleading. */
@@ -97,7 +101,7 @@ export function formatMoment({ atMs, earliestMs, latestMs }: Moment, preposition
   if (widthMs <= VAGUE_MS_MIN)
     return `${preposition} ${isExact ? "" : "about "}${formatTime(atMs)}`;
   const range = earliestMs > 0 ? `between ${formatTime(earliestMs)} and` : "before";
-  return `${preposition === "at" ? "" : "starting "}${range} ${formatTime(latestMs)}`;
+  return `${preposition === "at" ? "" : "starting "}${range} ${formatUpperBound(latestMs)}`;
 }
 
 /** Formats a length as "for 5 s", or says that the period has not ended. */

@@ -7,7 +7,7 @@ import {
   cover,
   formatLength,
   formatMoment,
-  formatTime,
+  formatUpperBound,
   groupOverlapping,
   instant,
   type Moment,
@@ -155,11 +155,9 @@ function describeBreaks(breaks: readonly Break[], contacts: Contacts): readonly 
         formatLength(period, hasEnded),
     ],
     ...(longest && {
-      localEffect:
-        `${name} had no leader and could not serve writes ` +
-        formatLength(longest, longest.hasReopened),
+      localEffect: `${name} could not serve writes ${formatLength(longest, longest.hasReopened)}`,
     }),
-    ...(hasEnded && { endings: [`${name} had reconnected by ${formatTime(period.toMs)}`] }),
+    ...(hasEnded && { endings: [`${name} had reconnected by ${formatUpperBound(period.toMs)}`] }),
     caveat:
       "the records do not show why nodes lost contact, and nodes reconnect up to 3 s " +
       "after the cause is gone",

@@ -90,7 +90,7 @@ export function describeStops(
     const when = formatMoment(start);
     const later = kind === "exited" ? kind : verb;
     const opening = group.some(({ mayHaveHung }) => mayHaveHung)
-      ? `${subject} stopped responding ${when}, and ${later} then or later`
+      ? `${subject} stopped responding ${when}, and ${later}, possibly after hanging`
       : `${subject} ${verb} ${when}${kind === "failed" ? `: ${exit?.reason}` : ""}`;
     const endings = Map.groupBy(
       group.toSorted((a, b) => ascending(a.toMs, b.toMs)),
