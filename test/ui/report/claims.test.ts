@@ -114,3 +114,38 @@ test("names the nodes that a recovery removed, although a new member starts with
   const nodes = [...data.nodes, { ...data.nodes[0], id: 4, transitions }];
   expect(textOf({ ...data, nodes })).toContain("The recovery removed nodes 2 and 3.");
 });
+
+test("does not count the time in which a peer was down as part of a cut", () => {
+  const cluster = new RecordedCluster();
+  const { sim } = cluster;
+  const leader = sim.leader();
+  sim.isolate(leader);
+  cluster.write(5_000);
+  const successor = sim.others(leader).find(({ running }) => running.actor.raft.context.leadership);
+  sim.kill(successor);
+  cluster.write(2_000);
+  sim.heal();
+  const healedMs = cluster.nowMs;
+  cluster.write(8_000);
+  sim.boot(successor);
+  cluster.write(4_000);
+  const cuts = writeStory(cluster.collect()).incidents.filter(({ kind }) => kind === "cut_off");
+  expect(cuts).toHaveLength(1);
+  expect(cuts[0].to_ms).toBeLessThan(healedMs + 3_500);
+});
+
+test("reports a kill once if the node froze just after its last record", () => {
+  const cluster = new RecordedCluster();
+  const leader = cluster.sim.leader();
+  cluster.sim.pause(leader);
+  const pausedMs = cluster.nowMs;
+  cluster.write(5_000);
+  cluster.sim.kill(leader);
+  cluster.write(3_000);
+  cluster.sim.boot(leader);
+  cluster.write(3_000);
+  const data = cluster.collect();
+  const { transitions } = data.nodes.find(({ id }) => id === leader.id);
+  transitions.findLast(({ wall_ms }) => wall_ms <= pausedMs).wall_ms = pausedMs;
+  expect(writeStory(data).incidents.map(({ kind }) => kind)).toEqual(["killed"]);
+});

@@ -127,7 +127,8 @@ export function findAbsences(records: Records, links: readonly LostLink[]): read
     const absences = runs.flatMap((run, at) => findEnd(node, run, runs[at + 1], seen) ?? []);
     for (const link of seen.lost) {
       const later = runs.filter(({ toMs }) => toMs > link.start.latestMs);
-      const isKnown = [...later, ...absences].some((each) =>
+      const known = absences.map(({ start, toMs }) => ({ fromMs: start.earliestMs, toMs }));
+      const isKnown = [...later, ...known].some((each) =>
         overlaps(each, { fromMs: link.fromMs, toMs: link.start.latestMs }, CLOSE_MS_MAX),
       );
       const absence = isKnown ? null : findUnrecorded(link, runs, seen);

@@ -46,9 +46,9 @@ export interface Contacts {
 }
 
 export function findPartitions(contacts: Contacts): readonly Fault[] {
-  const breaks = [...brokenLinks(contacts), ...unheardLeaders(contacts)].filter(
-    (each) => !isExplained(each, contacts.absences),
-  );
+  const breaks = [...brokenLinks(contacts), ...unheardLeaders(contacts)]
+    .filter((each) => !isExplained(each, contacts.absences))
+    .map((each) => untilAbsent(each, contacts.absences));
   return groupOverlapping(breaks).flatMap((group) => describeBreaks(group, contacts));
 }
 
@@ -63,6 +63,16 @@ const isExplained = ({ node, peer, start }: Break, absences: readonly Absence[])
         CLOSE_MS_MAX,
       ),
   );
+
+/** The same holds for the rest of a break, once one of the nodes has become absent. */
+function untilAbsent(found: Break, absences: readonly Absence[]): Break {
+  const absentMs = absences
+    .filter(({ node }) => node === found.node || node === found.peer)
+    .map(({ start }) => start.earliestMs)
+    .filter((ms) => ms > found.fromMs && ms < found.toMs);
+  if (absentMs.length === 0) return found;
+  return { ...found, toMs: Math.min(...absentMs), hasReopened: false };
+}
 
 function brokenLinks({ links, records }: Contacts): readonly Break[] {
   /** An earlier release does not record a pause, so the peer must have a record from the period. */
