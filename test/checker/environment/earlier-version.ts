@@ -80,6 +80,7 @@ const announcing = (transport: Transport, fields: Partial<Hello>): Transport => 
         sharedFlags: undefined,
         wallMs: undefined,
         leaderPriority: undefined,
+        readsHungDisk: undefined,
         ...fields,
       }),
     }),
