@@ -95,7 +95,7 @@ export class Conditions {
     const hasKeptCommitting =
       this.#committingSinceMs <= nowMs - ms && nowMs - this.#committedMs < STALL_MS_MIN;
     if (kind === "jumped") this.#note("process", "clock.jumped", { kind: "clock_set", ms }, null);
-    else if (!hasKeptCommitting) this.#note("process", "paused", { kind, ms }, null);
+    else this.#note("process", hasKeptCommitting ? "delayed" : "paused", { kind, ms }, null);
   }
 
   onNewHistory(kind: "recovered" | "restored"): void {

@@ -203,16 +203,16 @@ test("records a replaced member once, unless this node was not a member before",
 });
 
 test.each([
-  [[100, 700, 1_300, 1_900, 2_400], 0],
-  [[100, 700, 2_400], 1],
-  [[100, 700], 1],
-  [[], 1],
-])("a late sample is a pause only if the commits paused too (%j)", (commitsMs, pauses) => {
+  [[100, 700, 1_300, 1_900, 2_400], "delayed"],
+  [[100, 700, 2_400], "paused"],
+  [[100, 700], "paused"],
+  [[], "paused"],
+])("a late sample is a pause only if the commits paused too (%j)", (commitsMs, expected) => {
   let nowMs = 0;
-  const machines = [];
+  const events = [];
   const conditions = new Conditions(
     () => nowMs,
-    ({ machine }) => machines.push(machine),
+    ({ event, machine }) => machine === "process" && events.push(event),
   );
   const log = { ...followerContext.log, lastIndex: 100 };
   const currentTerm = termAt(log, logIndex(100));
@@ -223,7 +223,7 @@ test.each([
   }
   nowMs = 2_500;
   conditions.onClockAnomaly({ kind: "paused", amountMs: 2_000, atMs: nowMs });
-  expect(machines.filter((machine) => machine === "process")).toHaveLength(pauses);
+  expect(events).toEqual([expected]);
 });
 
 const FIRST_OF_RUN = { kind: "first_commit", ms: 0 };

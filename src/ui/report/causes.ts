@@ -17,3 +17,7 @@ export function causeOf<Kind extends CauseKind = CauseKind>(
     isCause(cause) && (kinds.length === 0 || kinds.some((one) => one === cause.kind));
   return isWanted ? (cause as TransitionCause<Kind>) : null;
 }
+
+/** Returns the length of a recorded pause. A node that was only `delayed` kept committing. */
+export const pauseMsOf = (record: Transition): number | undefined =>
+  record.event === "delayed" ? undefined : causeOf(record, "paused")?.ms;

@@ -10,7 +10,7 @@ import {
   type RoleSpan,
   roleSpans,
 } from "../../dashboard/view/transitions";
-import { causeOf } from "../causes";
+import { causeOf, pauseMsOf } from "../causes";
 import type { NodeRecords } from "../data";
 import { findNames } from "../names";
 import { findGaps, isExit, isStart, type Run, splitRuns } from "../runs";
@@ -100,7 +100,7 @@ export function nodeHistory(
     return sign && toMs ? [{ fromMs: one.wall_ms + sign.ms, toMs }] : [];
   });
   const pauses = transitions.flatMap((one) => {
-    const lengthMs = causeOf(one, "paused")?.ms;
+    const lengthMs = pauseMsOf(one);
     return lengthMs === undefined ? [] : [{ fromMs: one.wall_ms - lengthMs, toMs: one.wall_ms }];
   });
   const as = (role: RoleSpan["role"], label: string) => (interval: Interval) =>

@@ -5,7 +5,7 @@
 import type { Transition } from "../../../client/index";
 import type { StopCode } from "../../../model/causes";
 import { FLAPPING, STALL_SAMPLE_MS } from "../../../model/conditions";
-import { causeOf, isFromEarlierRelease } from "../causes";
+import { causeOf, isFromEarlierRelease, pauseMsOf } from "../causes";
 import { peerOf } from "../runs";
 import type { FaultKind } from "./faults";
 import {
@@ -68,7 +68,7 @@ const EARLY_EXIT_MS_MAX = 4_500;
 const findPauses = (records: Records, node: number): readonly Absence[] =>
   records.runs(node).flatMap(({ transitions }) =>
     transitions.flatMap((record): Absence[] => {
-      const ms = causeOf(record, "paused")?.ms;
+      const ms = pauseMsOf(record);
       if (ms === undefined) return [];
       const dueMs = record.wall_ms - ms;
       const [silence] = subtract(
