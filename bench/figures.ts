@@ -29,7 +29,10 @@ const TITLES: Readonly<Record<MetricName, string>> = {
   serverCpuUs: "server CPU per call",
   clientCpuUs: "client CPU per call",
   p50Ms: "p50",
+  p95Ms: "p95",
   p99Ms: "p99",
+  readMsMax: "longest read meanwhile",
+  cpuPercent: "CPU per node",
   createMs: "create latency",
   watchMs: "watch latency",
   failoverMs: "time until a write succeeds",
@@ -60,10 +63,15 @@ const rows = (
 const SINGLE = ["sets, 1 caller", "gets, 1 caller"];
 const CONCURRENT = ["sets, 64 callers", "gets, 64 callers"];
 const ARRIVALS = ["200 sets per second", "200 gets per second"];
+const AFTER_REST = ["sets, after 10 minutes at rest", "gets, after 10 minutes at rest"];
 const WORKERS = [
   "1 worker of concurrency 1",
   "1 worker of concurrency 16",
   "16 workers of concurrency 1",
+];
+const MILLION_KEYS_HEADLINES = [
+  "a million keys, sets: per second",
+  "a million keys, restart after a kill: time until a write succeeds",
 ];
 const SERVER: readonly MetricName[] = ["perSecond", "serverCpuUs"];
 
@@ -71,6 +79,19 @@ const usualRows = (columns: Columns): readonly Row[] =>
   rows([...SINGLE, ...CONCURRENT], [...SERVER, "clientCpuUs"], columns);
 const arrivalRows = (columns: Columns): readonly Row[] =>
   rows(ARRIVALS, ["p50Ms", "p99Ms"], columns);
+
+const quietRows = (columns: Columns, remark = ""): readonly Row[] => [
+  ...rows(["sets, new processes", "gets, new processes"], ["p50Ms", "p95Ms"], columns, remark),
+  ...rows(AFTER_REST, ["p50Ms", "p95Ms"], columns, remark),
+  ...rows(["sets, 1 caller, first 3 s"], ["perSecond"], columns, remark),
+  ...rows(["at rest, new processes", "at rest, for 10 minutes"], ["cpuPercent"], columns, remark),
+];
+const millionKeysRows = (columns: Columns, remark = ""): readonly Row[] => [
+  ...rows(["a million keys, sets"], ["perSecond", "readMsMax"], columns, remark),
+  ...rows(["a million keys, loaded"], ["residentMiB", "peakMiB"], columns, remark),
+  ...rows(["a million keys, restart after a kill"], ["failoverMs"], columns, remark),
+  ...rows(["a million keys, restarted"], ["residentMiB"], columns, remark),
+];
 
 export const TABLES: readonly Table[] = [
   {
@@ -114,6 +135,20 @@ export const TABLES: readonly Table[] = [
     title: "A web server's pattern: independent calls",
     rows: arrivalRows(USUAL),
     headlines: ["200 sets per second: p50", "200 sets per second: p99", "200 gets per second: p50"],
+  },
+  {
+    id: "quiet",
+    title: "A quiet cluster: five calls a second, no warm-up",
+    rows: quietRows(ON_ETCD),
+    featured: ["sets, new processes: p50"],
+    headlines: ["sets, new processes: p50", "at rest, new processes: CPU per node"],
+  },
+  {
+    id: "million",
+    title: "A million keys on one node",
+    rows: millionKeysRows(ON_ETCD),
+    featured: MILLION_KEYS_HEADLINES,
+    headlines: MILLION_KEYS_HEADLINES,
   },
   {
     id: "kubernetes",
@@ -160,6 +195,10 @@ export const REVISION_ROWS = [
   ...arrivalRows(AGAINST_BASE),
   ...rows([...SINGLE, ...CONCURRENT], ["perSecond"], CONTROL, ", control"),
   ...rows(ARRIVALS, ["p50Ms"], CONTROL, ", control"),
+  ...quietRows(AGAINST_BASE),
+  ...quietRows(CONTROL, ", control"),
+  ...millionKeysRows(AGAINST_BASE),
+  ...millionKeysRows(CONTROL, ", control"),
 ];
 
 export const headlineRows = ({ headlines, rows }: Table): readonly Row[] =>

@@ -4,7 +4,7 @@ import { PASSES, SCENARIO_NAMES, type ScenarioName } from "./results";
 
 export interface BenchFlags {
   readonly scenarios: readonly ScenarioName[];
-  /** A revision to compare with instead of running the scenarios, or null. */
+  /** A revision to compare with instead of the other products, or null. */
   readonly against: string | null;
   readonly passes: number;
   /** Runs one short round without a warm-up, as a smoke test. Its figures are not reliable. */
@@ -14,7 +14,7 @@ export interface BenchFlags {
 }
 
 export const USAGE =
-  "usage: npm run bench -- [--only NAME,NAME | --against COMMIT] [--passes N] [--quick] " +
+  "usage: npm run bench -- [--only NAME,NAME] [--against COMMIT] [--passes N] [--quick] " +
   "[--json FILE]";
 
 function readScenario(word: string): ScenarioName {
@@ -36,14 +36,11 @@ export function readFlags(words: readonly string[]): BenchFlags {
     },
   });
   const { against = null, json = null, only, quick } = values;
-  if (against !== null && only !== undefined) {
-    throw new Error("--against cannot be combined with --only");
-  }
   const passes = Number(values.passes ?? (quick ? 1 : PASSES));
   if (!Number.isSafeInteger(passes) || passes < 1) {
     throw new Error("--passes must be a positive integer");
   }
-  const selected = [...new Set(only?.split(",") ?? SCENARIO_NAMES)].map(readScenario);
-  const scenarios = against === null ? selected : [];
+  const defaults = against === null ? SCENARIO_NAMES : ["calls"];
+  const scenarios = [...new Set(only?.split(",") ?? defaults)].map(readScenario);
   return { scenarios, against, passes, isQuick: quick, jsonFile: json };
 }

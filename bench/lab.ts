@@ -71,7 +71,7 @@ export class Lab implements AsyncDisposable {
     const { loads, run, systemsOf, warmUpSeconds } = comparison;
     for (let round = 0; round < (this.isQuick ? 0 : WARM_UP_ROUNDS); round++) {
       for (const { load, system } of orderOfRound(round, loads, systemsOf)) {
-        await this.warmUp(load.name, system, run(system, load, warmUpSeconds(load)));
+        await this.complete(load.name, system, run(system, load, warmUpSeconds(load)));
       }
     }
     const seconds = this.isQuick ? QUICK_SECONDS : comparison.seconds;
@@ -99,9 +99,11 @@ export class Lab implements AsyncDisposable {
     return { ...report.metrics, serverCpuUs: (cpuSeconds * 1e6) / report.operations };
   }
 
-  /** Waits for a load that is not measured, and reports failures. */
-  async warmUp(load: string, system: System, running: Promise<LoadReport>): Promise<void> {
-    this.#check(load, system, await whileRunning(system.peer, running));
+  /** Waits for a load without measuring the servers, and reports failures. */
+  async complete(load: string, system: System, running: Promise<LoadReport>): Promise<LoadReport> {
+    const report = await whileRunning(system.peer, running);
+    this.#check(load, system, report);
+    return report;
   }
 
   /** Reports failed operations. Throws if none succeeded. */

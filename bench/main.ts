@@ -4,6 +4,7 @@
  */
 import { existsSync } from "node:fs";
 import { tmpdir } from "node:os";
+import { BALSA_AND_ETCD, type Contender, commitsAgainst } from "./contenders";
 import { REVISION_ROWS } from "./figures";
 import { type BenchFlags, readFlags, USAGE } from "./flags";
 import { Lab } from "./lab";
@@ -17,17 +18,38 @@ import { measureCalls, measureCallsAgainst } from "./scenarios/calls";
 import { measureFailover } from "./scenarios/failover";
 import { measureKubernetes } from "./scenarios/kubernetes";
 import { measureMemory } from "./scenarios/memory";
+import { measureMillionKeys } from "./scenarios/million-keys";
 import { measureQueue } from "./scenarios/queue";
+import { measureQuiet } from "./scenarios/quiet";
 import { formatTable } from "./tables";
 
 type Measure = (lab: Lab) => Promise<void>;
 
-const SCENARIOS: Record<ScenarioName, { measure: Measure; needs: readonly Program[] }> = {
-  calls: { measure: measureCalls, needs: ["node", "etcd", "redis-server"] },
+interface Scenario {
+  readonly measure: Measure;
+  readonly needs: readonly Program[];
+  /** Present if the scenario can compare commits of Balsa. */
+  readonly against?: (lab: Lab, commits: readonly Contender[]) => Promise<void>;
+}
+
+const comparing = (against: NonNullable<Scenario["against"]>): Scenario => ({
+  measure: (lab) => against(lab, BALSA_AND_ETCD),
+  needs: ["node", "etcd"],
+  against,
+});
+
+const SCENARIOS: Record<ScenarioName, Scenario> = {
+  calls: {
+    measure: measureCalls,
+    against: measureCallsAgainst,
+    needs: ["node", "etcd", "redis-server"],
+  },
   kubernetes: { measure: measureKubernetes, needs: ["etcd", "kube-apiserver"] },
   memory: { measure: measureMemory, needs: ["node", "etcd", "redis-server"] },
   failover: { measure: measureFailover, needs: ["etcd"] },
   queue: { measure: measureQueue, needs: ["node", "redis-server"] },
+  quiet: comparing(measureQuiet),
+  million: comparing(measureMillionKeys),
 };
 
 function exitWithError(reason: string): never {
@@ -83,11 +105,17 @@ async function compareWithPeers(flags: BenchFlags): Promise<Results> {
 }
 
 function compareWithRevision(flags: BenchFlags, revision: string): Promise<Results> {
+  const comparisons = flags.scenarios.map((name) => {
+    const compare = SCENARIOS[name].against ?? exitWithError(`${name} cannot run with --against`);
+    return { name, compare };
+  });
   return withRevision(revision, async (root) => {
     installPackages(root);
     buildPackage(root);
-    const measure: Measure = (lab) => measureCallsAgainst(lab, root);
-    const results = await runPasses(flags, new Map([[`against ${revision}`, measure]]));
+    const measures = comparisons.map(
+      ({ compare, name }) => [name, (lab: Lab) => compare(lab, commitsAgainst(root))] as const,
+    );
+    const results = await runPasses(flags, new Map(measures));
     console.log(`${formatTable(results.samples, REVISION_ROWS)}\n\nThe base is ${revision}.`);
     return results;
   });

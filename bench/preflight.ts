@@ -9,8 +9,8 @@ const SOURCES = {
 };
 export type Program = keyof typeof SOURCES;
 
-/** Earlier versions are slower, which would flatter Balsa. */
-const ETCD_VERSION_MIN = "3.5";
+/** The oldest version whose JSON gateway is at `/v3`. The results name the version. */
+const ETCD_VERSION_MIN = "3.4";
 
 /** Returns an error message if a program is missing or too old, otherwise null. */
 export function checkPrograms(

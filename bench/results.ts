@@ -1,6 +1,14 @@
 /** The data that a run produces. Every published figure is derived from one such value. */
 
-export const SCENARIO_NAMES = ["calls", "kubernetes", "memory", "failover", "queue"] as const;
+export const SCENARIO_NAMES = [
+  "calls",
+  "kubernetes",
+  "memory",
+  "failover",
+  "queue",
+  "quiet",
+  "million",
+] as const;
 export type ScenarioName = (typeof SCENARIO_NAMES)[number];
 
 /**
@@ -18,13 +26,16 @@ export type SystemName =
   | "base"
   | "control";
 
-/** The unit of each metric. CPU times are per operation. */
+/** The unit of each metric. CPU times are per operation, and percentages are of one core. */
 export const UNITS = {
   perSecond: "",
   serverCpuUs: " µs",
   clientCpuUs: " µs",
   p50Ms: " ms",
+  p95Ms: " ms",
   p99Ms: " ms",
+  readMsMax: " ms",
+  cpuPercent: " %",
   createMs: " ms",
   watchMs: " ms",
   failoverMs: " ms",

@@ -24,6 +24,9 @@ async function leadership(url: string): Promise<LeadershipView> {
 const write = (url: string, signal: AbortSignal): Promise<unknown> =>
   fetchJson(`${url}/set`, { key: "probe", value: "yes" }, signal);
 
+const read = (url: string, signal: AbortSignal): Promise<unknown> =>
+  fetchJson(`${url}/get/probe`, undefined, signal);
+
 export function balsaCluster(folder: string, options: BalsaOptions = {}): Cluster {
   const { nodes: length = 3, hasEtcdApi = false, root = projectRoot } = options;
   const ids = Array.from({ length }, (_, at) => at + 1);
@@ -37,5 +40,5 @@ export function balsaCluster(folder: string, options: BalsaOptions = {}): Cluste
     ];
     return { command, url: `http://${api}`, etcdUrl: `http://${etcd}` };
   });
-  return new Cluster({ name: "balsa", nodes, leadership, write }, folder);
+  return new Cluster({ name: "balsa", nodes, leadership, read, write }, folder);
 }

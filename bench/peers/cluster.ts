@@ -34,6 +34,8 @@ export interface Product {
   readonly leadership: (url: string) => Promise<LeadershipView>;
   /** Sets a key through one node, without retries. */
   readonly write: (url: string, signal: AbortSignal) => Promise<unknown>;
+  /** Gets that key in the same way. */
+  readonly read: (url: string, signal: AbortSignal) => Promise<unknown>;
 }
 
 export interface ClusterNode extends NodeConfig {

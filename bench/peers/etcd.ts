@@ -1,4 +1,4 @@
-/** A three-node etcd cluster with default settings. Probes use its JSON gateway. */
+/** An etcd cluster with default settings. Probes use its JSON gateway. */
 import { join } from "node:path";
 import { freePort } from "../../test/cluster/harness/ports";
 import { Cluster, fetchJson, type LeadershipView, type NodeConfig } from "./cluster";
@@ -19,8 +19,11 @@ async function leadership(url: string): Promise<LeadershipView> {
 const write = (url: string, signal: AbortSignal): Promise<unknown> =>
   fetchJson(`${url}/v3/kv/put`, { key: btoa("probe"), value: btoa("yes") }, signal);
 
-export function etcdCluster(folder: string): Cluster {
-  const peerUrls = Array.from({ length: 3 }, () => `http://127.0.0.1:${freePort()}`);
+const read = (url: string, signal: AbortSignal): Promise<unknown> =>
+  fetchJson(`${url}/v3/kv/range`, { key: btoa("probe") }, signal);
+
+export function etcdCluster(folder: string, length = 3): Cluster {
+  const peerUrls = Array.from({ length }, () => `http://127.0.0.1:${freePort()}`);
   const members = peerUrls.map((peerUrl, at) => `n${at}=${peerUrl}`).join(",");
   const nodes = peerUrls.map((peerUrl, at): NodeConfig => {
     const url = `http://127.0.0.1:${freePort()}`;
@@ -32,5 +35,5 @@ export function etcdCluster(folder: string): Cluster {
     ];
     return { command, url, etcdUrl: url };
   });
-  return new Cluster({ name: "etcd", nodes, leadership, write }, folder);
+  return new Cluster({ name: "etcd", nodes, leadership, read, write }, folder);
 }

@@ -4,7 +4,7 @@ import { within } from "../../test/cluster/harness/deadline";
 export interface Peer {
   /** The IDs of its processes. Throws if one has exited. */
   readonly pids: readonly number[];
-  /** Starts on fresh data, and resolves once it accepts writes. */
+  /** Starts its processes, and resolves once it accepts writes. */
   start(): Promise<void>;
   /** Kills all processes. The caller removes the data. */
   stop(): Promise<void>;

@@ -1,4 +1,5 @@
 /** Sets and gets through client libraries. Three tables share these clusters and their warm-up. */
+import { type Contender, startContender } from "../contenders";
 import type { Lab, System } from "../lab";
 import type { Calls, ClosedLoop, OpenLoop } from "../load/callers";
 import type { ClientProgram } from "../load/client-program";
@@ -85,7 +86,7 @@ async function compare(lab: Lab, callers: readonly Caller[]): Promise<void> {
   const count = lab.isQuick ? SETS.keys : WARM_UP_CALLS;
   for (const calls of lab.isQuick ? [SETS] : [SETS, GETS]) {
     for (const caller of select(FAST)) {
-      await lab.warmUp("warm-up", caller, caller.program.run({ ...calls, callers: 64, count }));
+      await lab.complete("warm-up", caller, caller.program.run({ ...calls, callers: 64, count }));
     }
   }
   for (const phase of PHASES) {
@@ -120,19 +121,9 @@ export async function measureCalls(lab: Lab): Promise<void> {
   await compare(lab, callers);
 }
 
-/**
- * Compares this tree with the checkout in `baseRoot`. Each has its own client and server. A second
- * copy of the base shows how much identical systems differ.
- */
-export async function measureCallsAgainst(lab: Lab, baseRoot: string): Promise<void> {
-  const start = async (name: SystemName, root: string): Promise<Caller> => {
-    const cluster = await lab.start((folder) => balsaCluster(folder, { root }));
-    const urls = (await cluster.withLeaderAt(lab.pass)).map(({ url }) => url);
-    return startCaller(lab, name, cluster, { library: "balsa", root, urls });
-  };
-  await compare(lab, [
-    await start("balsa", projectRoot),
-    await start("base", baseRoot),
-    await start("control", baseRoot),
-  ]);
+/** Compares commits of Balsa, which need no other clients than their own. */
+export async function measureCallsAgainst(lab: Lab, commits: readonly Contender[]): Promise<void> {
+  const callers: Caller[] = [];
+  for (const commit of commits) callers.push(await startContender(lab, commit));
+  await compare(lab, callers);
 }

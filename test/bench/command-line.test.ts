@@ -23,13 +23,13 @@ describe("benchmark flags", () => {
       passes: 2,
       jsonFile: "x.json",
     });
-    expect(read("--against main")).toMatchObject({ against: "main", scenarios: [] });
+    expect(read("--against main")).toMatchObject({ against: "main", scenarios: ["calls"] });
+    expect(read("--against main --only quiet")).toMatchObject({ scenarios: ["quiet"] });
   });
   test("are rejected if invalid", () => {
     for (const line of ["--passes 0", "--passes two", "--fast", "calls"]) {
       expect(() => read(line)).toThrow();
     }
-    expect(() => read("--against main --only calls")).toThrow("--only");
     expect(() => read("--only got")).toThrow("there are calls, kubernetes");
   });
 });
@@ -40,9 +40,9 @@ describe("preflight checks", () => {
       "redis-server is not on the PATH; get it from Debian's redis-server",
     );
   });
-  test("reject etcd before 3.5", () => {
-    expect(checkPrograms(["etcd"], () => "3.4.23")).toContain("too old");
-    for (const version of ["3.5.0", "3.10.1"]) {
+  test("reject etcd before 3.4", () => {
+    expect(checkPrograms(["etcd"], () => "3.3.25")).toContain("too old");
+    for (const version of ["3.4.0", "3.10.1"]) {
       expect(checkPrograms(["etcd", "node"], () => version)).toBeNull();
     }
   });

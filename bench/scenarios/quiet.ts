@@ -1,0 +1,85 @@
+/** Clusters that are mostly idle, without any warm-up, so that their code is not optimized. */
+import { type Contender, type RunningContender, startContender } from "../contenders";
+import type { Lab } from "../lab";
+import type { Calls } from "../load/callers";
+import { VALUE_BYTES } from "../load/values";
+import { readCpuSeconds } from "../peers/usage";
+import { PASSES } from "../results";
+import { rotated } from "../rounds";
+import { quantile } from "../statistics";
+
+const SETS: Calls = { call: "set", keys: 10_000, valueBytes: VALUE_BYTES };
+/** Each system gets one call in this time. */
+const CALL_INTERVAL_MS = 200;
+/** The sets of a round, and also its gets. */
+const CALLS_PER_ROUND = 40;
+const FIRST_SECONDS = 3;
+const REST_MS = 30_000;
+/** Long enough for a runtime to discard the code that it has compiled. */
+const SILENCE_MS = 600_000;
+const QUICK_SHARE = 0.05;
+
+/** The rate of one caller, from the moment that a cluster accepts writes. */
+async function measureFirstSeconds(lab: Lab, contender: Contender, share: number): Promise<void> {
+  const load = "sets, 1 caller, first 3 s";
+  const system = await startContender(lab, contender);
+  const run = () => system.program.run({ ...SETS, callers: 1, seconds: FIRST_SECONDS * share });
+  lab.record(load, system.name, 0, await lab.measure(load, system, run));
+  await system.peer.stop();
+}
+
+/** Measures the CPU time of all systems at once, because idle ones do not compete. */
+async function measureRest(
+  lab: Lab,
+  systems: readonly RunningContender[],
+  load: string,
+  durationMs: number,
+): Promise<void> {
+  const before = systems.map((system) => ({ system, cpu: readCpuSeconds(system.peer.pids) }));
+  await Bun.sleep(durationMs);
+  for (const { cpu, system } of before) {
+    const { pids } = system.peer;
+    const cpuPercent = ((readCpuSeconds(pids) - cpu) * 100_000) / durationMs / pids.length;
+    lab.record(load, system.name, 0, { cpuPercent });
+  }
+}
+
+/** Alternates between the systems call by call. A set of one key is followed by its get. */
+async function measureCalls(
+  lab: Lab,
+  systems: readonly RunningContender[],
+  age: string,
+  share: number,
+): Promise<void> {
+  for (let round = 0; round < lab.rounds; round++) {
+    const cells = (["set", "get"] as const).map((call) =>
+      systems.map((system) => ({ call, system, latenciesMs: [] as number[] })),
+    );
+    for (let turn = 0; turn < CALLS_PER_ROUND * share; turn++) {
+      for (const { call, latenciesMs, system } of cells.flatMap((row) => rotated(row, turn))) {
+        await Bun.sleep(CALL_INTERVAL_MS / systems.length);
+        const running = system.program.run({ ...SETS, call, keys: 1, callers: 1, count: 1 });
+        const { perSecond = 0 } = (await lab.complete(age, system, running)).metrics;
+        latenciesMs.push(1_000 / perSecond);
+      }
+    }
+    for (const { call, latenciesMs, system } of cells.flat()) {
+      const [p50Ms, p95Ms] = [quantile(latenciesMs, 0.5), quantile(latenciesMs, 0.95)];
+      lab.record(`${call}s, ${age}`, system.name, round, { p50Ms, p95Ms });
+    }
+  }
+}
+
+export async function measureQuiet(lab: Lab, contenders: readonly Contender[]): Promise<void> {
+  const share = lab.isQuick ? QUICK_SHARE : 1;
+  const order = rotated(contenders, lab.pass);
+  for (const contender of order) await measureFirstSeconds(lab, contender, share);
+  // They start together, so that they have the same age.
+  const systems = await Promise.all(order.map((contender) => startContender(lab, contender)));
+  await measureRest(lab, systems, "at rest, new processes", REST_MS * share);
+  await measureCalls(lab, systems, "new processes", share);
+  // Only the last pass of a complete run waits, because that takes so long.
+  if (lab.pass !== PASSES - 1) return;
+  await measureRest(lab, systems, "at rest, for 10 minutes", SILENCE_MS * share ** 2);
+  await measureCalls(lab, systems, "after 10 minutes at rest", share);
+}
