@@ -31,7 +31,7 @@ const TITLES: Readonly<Record<MetricName, string>> = {
   p50Ms: "p50",
   p95Ms: "p95",
   p99Ms: "p99",
-  readMsMax: "longest read meanwhile",
+  readMsMax: "longest read while loading",
   cpuPercent: "CPU per node",
   createMs: "create latency",
   watchMs: "watch latency",
@@ -64,6 +64,7 @@ const SINGLE = ["sets, 1 caller", "gets, 1 caller"];
 const CONCURRENT = ["sets, 64 callers", "gets, 64 callers"];
 const ARRIVALS = ["200 sets per second", "200 gets per second"];
 const AFTER_REST = ["sets, after 10 minutes at rest", "gets, after 10 minutes at rest"];
+const QUIET_PHASES = ["at rest, new processes", "calls, new processes", "at rest, for 10 minutes"];
 const WORKERS = [
   "1 worker of concurrency 1",
   "1 worker of concurrency 16",
@@ -84,10 +85,11 @@ const quietRows = (columns: Columns, remark = ""): readonly Row[] => [
   ...rows(["sets, new processes", "gets, new processes"], ["p50Ms", "p95Ms"], columns, remark),
   ...rows(AFTER_REST, ["p50Ms", "p95Ms"], columns, remark),
   ...rows(["sets, 1 caller, first 3 s"], ["perSecond"], columns, remark),
-  ...rows(["at rest, new processes", "at rest, for 10 minutes"], ["cpuPercent"], columns, remark),
+  ...rows(QUIET_PHASES, ["cpuPercent"], columns, remark),
 ];
 const millionKeysRows = (columns: Columns, remark = ""): readonly Row[] => [
-  ...rows(["a million keys, sets"], ["perSecond", "readMsMax"], columns, remark),
+  ...rows(["a million keys, sets"], ["perSecond"], columns, remark),
+  ...rows(["a million keys"], ["readMsMax"], columns, remark),
   ...rows(["a million keys, loaded"], ["residentMiB", "peakMiB"], columns, remark),
   ...rows(["a million keys, restart after a kill"], ["failoverMs"], columns, remark),
   ...rows(["a million keys, restarted"], ["residentMiB"], columns, remark),

@@ -40,7 +40,7 @@ const formatValue = (value: number): string =>
 const roundFactor = (factor: number): string =>
   factor.toFixed(factor < 0.1 ? 3 : factor < 10 ? 2 : 1);
 const formatRatio = ({ high, low, median }: Ratio): string =>
-  `${roundFactor(median)}× (${roundFactor(low)}–${roundFactor(high)})`;
+  `${roundFactor(median)}×${low === high ? "" : ` (${roundFactor(low)}–${roundFactor(high)})`}`;
 
 /** Formats an aligned table whose first column is text. Columns without content are left out. */
 function markdownTable(heads: readonly string[], rows: readonly (readonly string[])[]): string {

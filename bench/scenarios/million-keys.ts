@@ -3,15 +3,16 @@ import { type Contender, type RunningContender, startContender } from "../conten
 import type { Lab } from "../lab";
 import type { Calls } from "../load/callers";
 import { VALUE_BYTES } from "../load/values";
-import { readMemoryMiB } from "../peers/usage";
+import { readCpuSeconds, readMemoryMiB } from "../peers/usage";
 import { rotated } from "../rounds";
 
 const KEYS = 1_000_000;
 const QUICK_KEYS = 9_000;
 const READ_INTERVAL_MS = 20;
 const READ_MS_MAX = 60_000;
-/** Lets a runtime collect the garbage of loading. */
-const SETTLE_MS = 5_000;
+/** A node has settled if it uses less than a tenth of a core for this long. */
+const SETTLE_MS = 3_000;
+const SETTLE_CHECKS_MAX = 20;
 const LOAD = "a million keys";
 
 /** Reads a key now and then until `work` is done, and returns the longest read. */
@@ -26,8 +27,17 @@ async function longestReadMs({ peer }: RunningContender, work: Promise<object>):
   return longestMs;
 }
 
-/** Each round adds an equal part of the keys. */
-async function loadPart(lab: Lab, system: RunningContender, round: number): Promise<void> {
+/** Waits for snapshots and garbage collection, which would slow down the next system. */
+async function settle(lab: Lab, { peer }: RunningContender): Promise<void> {
+  for (let checks = 0; checks < SETTLE_CHECKS_MAX && !lab.isQuick; checks++) {
+    const before = readCpuSeconds(peer.pids);
+    await Bun.sleep(SETTLE_MS);
+    if ((readCpuSeconds(peer.pids) - before) * 1_000 < SETTLE_MS / 10) return;
+  }
+}
+
+/** Adds one round's part of the keys, and returns the longest read meanwhile. */
+async function loadPart(lab: Lab, system: RunningContender, round: number): Promise<number> {
   const keys = lab.isQuick ? QUICK_KEYS : KEYS;
   const sets: Calls = { call: "set", keys, valueBytes: VALUE_BYTES };
   const running = system.program.run({ ...sets, callers: 64, count: Math.ceil(keys / lab.rounds) });
@@ -35,7 +45,9 @@ async function loadPart(lab: Lab, system: RunningContender, round: number): Prom
     lab.complete(LOAD, system, running),
     longestReadMs(system, running),
   ]);
-  lab.record(`${LOAD}, sets`, system.name, round, { ...metrics, readMsMax });
+  lab.record(`${LOAD}, sets`, system.name, round, metrics);
+  await settle(lab, system);
+  return readMsMax;
 }
 
 function recordMemory(lab: Lab, { name, peer }: RunningContender, load: string, round: number) {
@@ -51,7 +63,7 @@ async function restart(lab: Lab, system: RunningContender, round: number): Promi
   const startMs = performance.now();
   await system.peer.start();
   lab.record(load, system.name, round, { failoverMs: performance.now() - startMs });
-  if (!lab.isQuick) await Bun.sleep(SETTLE_MS);
+  await settle(lab, system);
   recordMemory(lab, system, `${LOAD}, restarted`, round);
 }
 
@@ -65,11 +77,16 @@ export async function measureMillionKeys(
   for (const contender of contenders) {
     systems.push(await startContender(lab, contender, { nodes: 1, isBatched: true }));
   }
+  const loads = systems.map((system) => ({ system, readsMs: [] as number[] }));
   for (let round = 0; round < lab.rounds; round++) {
-    for (const system of rotated(systems, round)) await loadPart(lab, system, round);
+    for (const { readsMs, system } of rotated(loads, round)) {
+      readsMs.push(await loadPart(lab, system, round));
+    }
   }
-  if (!lab.isQuick) await Bun.sleep(SETTLE_MS);
-  for (const system of systems) recordMemory(lab, system, `${LOAD}, loaded`, 0);
+  for (const { readsMs, system } of loads) {
+    lab.record(LOAD, system.name, 0, { readMsMax: Math.max(...readsMs) });
+    recordMemory(lab, system, `${LOAD}, loaded`, 0);
+  }
   for (let round = 0; round < lab.rounds; round++) {
     for (const system of rotated(systems, round)) await restart(lab, system, round);
   }

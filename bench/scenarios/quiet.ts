@@ -28,18 +28,20 @@ async function measureFirstSeconds(lab: Lab, contender: Contender, share: number
   await system.peer.stop();
 }
 
-/** Measures the CPU time of all systems at once, because idle ones do not compete. */
-async function measureRest(
+/** Measures the CPU time of all systems at once, because they are too idle to compete. */
+async function measureCpu(
   lab: Lab,
   systems: readonly RunningContender[],
   load: string,
-  durationMs: number,
+  work: () => Promise<void>,
 ): Promise<void> {
   const before = systems.map((system) => ({ system, cpu: readCpuSeconds(system.peer.pids) }));
-  await Bun.sleep(durationMs);
+  const startMs = performance.now();
+  await work();
+  const seconds = (performance.now() - startMs) / 1_000;
   for (const { cpu, system } of before) {
     const { pids } = system.peer;
-    const cpuPercent = ((readCpuSeconds(pids) - cpu) * 100_000) / durationMs / pids.length;
+    const cpuPercent = (100 * (readCpuSeconds(pids) - cpu)) / seconds / pids.length;
     lab.record(load, system.name, 0, { cpuPercent });
   }
 }
@@ -76,10 +78,13 @@ export async function measureQuiet(lab: Lab, contenders: readonly Contender[]): 
   for (const contender of order) await measureFirstSeconds(lab, contender, share);
   // They start together, so that they have the same age.
   const systems = await Promise.all(order.map((contender) => startContender(lab, contender)));
-  await measureRest(lab, systems, "at rest, new processes", REST_MS * share);
-  await measureCalls(lab, systems, "new processes", share);
+  const during = (load: string, work: () => Promise<void>) => measureCpu(lab, systems, load, work);
+  await during("at rest, new processes", () => Bun.sleep(REST_MS * share));
+  await during("calls, new processes", () => measureCalls(lab, systems, "new processes", share));
   // Only the last pass of a complete run waits, because that takes so long.
-  if (lab.pass !== PASSES - 1) return;
-  await measureRest(lab, systems, "at rest, for 10 minutes", SILENCE_MS * share ** 2);
+  if (lab.pass !== PASSES - 1 && !lab.isQuick) return;
+  await during("at rest, for 10 minutes", () =>
+    Bun.sleep(lab.isQuick ? REST_MS * share : SILENCE_MS),
+  );
   await measureCalls(lab, systems, "after 10 minutes at rest", share);
 }
