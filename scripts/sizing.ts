@@ -9,7 +9,7 @@ import { withCluster } from "../test/cluster/harness/cluster";
 import { eventually } from "../test/cluster/harness/deadline";
 import { foundedWith } from "../test/cluster/harness/founding-data";
 
-const DEFAULT_ROWS = ["1x100", "100000x100", "100000x1000", "10000x10000", "1000000x256"];
+const DEFAULT_ROWS = ["1x100", "100000x100", "100000x1000", "10000x10000"];
 const START_MS_MAX = 600_000;
 /** Lets the runtime collect the garbage of loading. */
 const SETTLE_MS = 3000;
