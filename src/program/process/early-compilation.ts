@@ -25,7 +25,7 @@ const hasCompilerEnv = (): boolean =>
 /**
  * The binary has no launcher, so it executes itself again with `COMPILER_ENV`, under the same
  * process ID. That closes inherited descriptors such as the one of `--restore /dev/fd/9`, so it is
- * done only if there are none, which only Linux can tell.
+ * done only if there are none, and only Linux lists them.
  */
 export function restartBinary({ descriptors }: Inheritance): void {
   if (!Bun.isStandaloneExecutable || hasCompilerEnv()) return;
