@@ -29,9 +29,8 @@ unset NODE_OPTIONS $(env | LC_ALL=C sed -n '/^BUN_RUNTIME_TRANSPILER_CACHE_PATH=
 # A node compiles its code early; see program/process/early-compilation.ts.
 case $1 in
   serve | restore)
-    export BUN_JSC_thresholdForJITAfterWarmUp=150 BUN_JSC_thresholdForJITSoon=30 \
-      BUN_JSC_thresholdForOptimizeAfterWarmUp=20 BUN_JSC_thresholdForOptimizeAfterLongWarmUp=20 \
-      BUN_JSC_thresholdForOptimizeSoon=20
+    export BUN_JSC_thresholdForOptimizeAfterWarmUp=20 \
+      BUN_JSC_thresholdForOptimizeAfterLongWarmUp=20 BUN_JSC_thresholdForOptimizeSoon=20
     ;;
 esac
 

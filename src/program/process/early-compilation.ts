@@ -6,12 +6,10 @@ import { readFileSync, realpathSync } from "node:fs";
 import type { Inheritance } from "../cli/spawn";
 
 /**
- * The runtime reads these only when it starts, so `balsa.sh` sets them too. They leave out the last
- * tier of the compiler, which costs too much CPU time.
+ * The runtime reads these only when it starts, so `balsa.sh` sets them too. They concern only the
+ * compiler's middle tier. Starting the first tier earlier costs memory, and the last one CPU time.
  */
 export const COMPILER_ENV = {
-  BUN_JSC_thresholdForJITAfterWarmUp: "150",
-  BUN_JSC_thresholdForJITSoon: "30",
   BUN_JSC_thresholdForOptimizeAfterWarmUp: "20",
   BUN_JSC_thresholdForOptimizeAfterLongWarmUp: "20",
   BUN_JSC_thresholdForOptimizeSoon: "20",
