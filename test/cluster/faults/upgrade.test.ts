@@ -493,6 +493,20 @@ describe.skipIf(!canRun).each([WITH_FIXED_TIMERS, RELEASES.at(-1)])("from %s", (
       await expectEqualHashes(cluster);
     }));
 
+  test("all nodes are upgraded, and then rolled back", () =>
+    withCluster({ flags, version: released }, async (cluster) => {
+      const scenario = async () => {
+        for (const target of [undefined, released]) {
+          await restartAll(cluster, () => ({ version: target }));
+          await leadFor(cluster, 1);
+          await expectEqualHashes(cluster);
+        }
+      };
+      await whileServing(cluster, () => whileCoordinating(cluster, scenario));
+      await cluster.caughtUp();
+      await sameContents(cluster);
+    }));
+
   test("old and new nodes exchange snapshots", () =>
     withCluster({ flags, version: released }, exchangeSnapshots));
 });
