@@ -20,6 +20,7 @@ beforeEach(() => {
 afterAll(() => server.stop(true));
 
 const CLIENT = "docs/applications/client.md";
+const REFERENCE = "docs/reference/client-reference.md";
 const TRANSACTIONS = "docs/applications/transactions.md";
 
 const AsyncFunction = (async () => {}).constructor as FunctionConstructor;
@@ -90,6 +91,44 @@ test.each([
 ])("the example of %s with %s works", async (page, marker, exported, expected) => {
   await client.set("a", 5);
   expect((await runExample(page, marker, exported)).value).toBe(expected);
+});
+
+test.each([
+  ["example: order\n", "[between.value, last.value]", ["draft", "live"]],
+  ["example: order of functions", '[await doubled, (await client.get("n")).value]', [10, 11]],
+])("the reference's %s gives the stated results", async (marker, exported, expected) => {
+  expect((await runExample(REFERENCE, marker, exported)).value).toEqual(expected);
+});
+
+describe("the reference on hidden fields", () => {
+  /** Zod is not a dependency. Like its objects, these drop the fields that they do not know. */
+  const schemaOf = (read) => ({ read, "~standard": { validate: (all) => ({ value: read(all) }) } });
+  const z = {
+    number: () => schemaOf(Number),
+    string: () => schemaOf(String),
+    array: (item) => schemaOf((all) => all.map(item.read)),
+    object: (shape) =>
+      schemaOf((all) =>
+        Object.fromEntries(Object.keys(shape).map((name) => [name, shape[name].read(all[name])])),
+      ),
+  };
+  const page = readPage(REFERENCE);
+  const [, example] = /hidden fields\nimport .*?\n(.*?)```/s.exec(page);
+  const [, shown] = /^ {2}return (.*);$/m.exec(example);
+  const rows = [...page.matchAll(/^\| `(\{ open.*)` \| (\w+)/gm)].map(([, ...cells]) => cells);
+
+  test("has a row for each result", () => {
+    expect(new Set(rows.map(([, result]) => result))).toEqual(new Set(["kept", "gone", "unclear"]));
+  });
+
+  test.each([[shown, "kept"], ...rows])("with %s, the owner is %s", async (returned, result) => {
+    const running = runCode(example.replace(shown, returned), { z, console: { log() {} } });
+    if (result === "unclear")
+      await expect(running).rejects.toMatchObject({ code: "invalid_value" });
+    else await running;
+    const { open, done } = (await client.get("board")).value;
+    expect([...open, ...done][0].owner).toBe(result === "gone" ? undefined : "ann");
+  });
 });
 
 test("every fault test that the guarantees page cites exists", () => {

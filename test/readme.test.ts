@@ -6,16 +6,10 @@ import { projectRoot } from "./architecture/source";
 import { anchorsIn, linkResolves, linksIn, readPage } from "./support/markdown";
 
 const docs = [...new Bun.Glob("*/*.md").scanSync(join(projectRoot, "docs"))].toSorted();
-/** Messages, deployment files and type declarations of earlier releases name these pages. */
-const RELEASED_PAGES = [
-  ...["alerts", "containers", "drivers", "embedding", "kubernetes", "machines", "security"],
-  "testing-applications",
-].map((name) => `docs/${name}.md`);
 const pages = [
   ...["README.md", "CONTRIBUTING.md", "docs/README.md", "bench/README.md"],
   ...["examples/reports/README.md", "src/machines/README.md"],
   ...docs.map((name) => `docs/${name}`),
-  ...RELEASED_PAGES,
 ];
 const readme = readPage("README.md");
 const manifest: { scripts: Record<string, string> } = JSON.parse(readPage("package.json"));
@@ -72,6 +66,12 @@ test("the README's role chart has the arrows of the generated Raft chart", () =>
   const roleChanges = generated.filter((arrow) => !/ (\w+) --> \1$/.test(arrow));
   expect(roleChanges).toContain("  candidate --> leader");
   expect(arrowsIn(readme).toSorted()).toEqual(roleChanges.toSorted());
+});
+
+test("the README's design table names tests that exist", () => {
+  const paths = [...readme.matchAll(/\.ts\) \| `(.+)` \|$/gm)].map(([, path]) => path);
+  expect(paths).toContain("machines/raft/paper");
+  expect(paths.filter((path) => !existsSync(join(projectRoot, "test", path)))).toEqual([]);
 });
 
 test("the lockfile names no registry", () => {

@@ -1,6 +1,6 @@
 /**
- * Decides whether a node that is not a member founds a cluster, joins one, or waits. A test
- * compares these rules with the decision table in docs/reference/founding.md.
+ * Decides whether a node that is not a member founds a cluster, joins one, or waits.
+ * docs/reference/founding.md explains these rules, and founding.test.ts has them as a table.
  */
 import { assert } from "../../base/assert";
 import type { ListedPeer } from "../../model/enrollment";

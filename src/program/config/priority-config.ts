@@ -11,7 +11,7 @@ export const PRIORITY_FLAG: Flag = flag(
   `${LEADER_PRIORITY.default}`,
   `${min} to ${max}, or a=80,b=80 by name or id; the highest should lead`,
   "A node that is not listed has the default. See " +
-    "[Leader priority](../operations/membership.md#leader-priority).",
+    "[Leader priority](../operations/sites.md#keep-the-leader-near-your-applications).",
 );
 
 export interface PriorityConfig {

@@ -1,4 +1,4 @@
-/** The rules of founding and joining. See "Named nodes" in docs/operations/membership.md. */
+/** The rules of founding and joining. See docs/reference/founding.md. */
 import { pledgeFor } from "../../../src/machines/enrollment/survey";
 import { configurationOf } from "../../../src/machines/raft/context";
 import { type ClusterId, type DiskId, membersOf } from "../../../src/model/types";

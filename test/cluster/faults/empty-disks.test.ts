@@ -1,4 +1,4 @@
-/** The procedures of "When all disks are empty" in docs/operations/membership.md, on real nodes. */
+/** The procedures of "When all disks are empty" in docs/operations/recovery.md, on real nodes. */
 import { expect, test } from "bun:test";
 import { readdirSync, readFileSync, renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
@@ -9,7 +9,7 @@ import { EVENT_MS_MAX } from "../../support/timeouts";
 import { eventually } from "../harness/deadline";
 import { NamedNodes } from "../harness/named-nodes";
 
-const PAGE = readFileSync(join(projectRoot, "docs/operations/membership.md"), "utf8");
+const PAGE = readFileSync(join(projectRoot, "docs/operations/recovery.md"), "utf8");
 
 const namedTest = (title: string, play: (nodes: NamedNodes) => Promise<void>) =>
   test(title, () => NamedNodes.run(play), 200_000);

@@ -12,7 +12,7 @@ const page = readFileSync(join(projectRoot, "docs/operations/backup.md"), "utf8"
   "\\\n",
   "",
 );
-const command = /^balsa (restore [^#\n]+)/m.exec(page)?.[1]?.trim().split(/ +/) ?? [];
+const command = /^ *balsa (restore [^#\n]+)/m.exec(page)?.[1]?.trim().split(/ +/) ?? [];
 
 test("named nodes restore the latest backup after all disks are lost", () =>
   NamedNodes.run(async (nodes) => {

@@ -12,7 +12,7 @@ const app = mkdtempSync(join(tmpdir(), "balsa-manual-"));
 afterAll(() => rmSync(app, { recursive: true }));
 
 const LIBRARIES = [
-  ...["@elysiajs/eden", "bun-types", "croner", "keyv", "unstorage"].map(
+  ...["@elysiajs/eden", "bun-types", "@types/express-session", "croner", "keyv", "unstorage"].map(
     (name) => `${name}@${devDependencies[name]}`,
   ),
   ...["@hono/node-server@2.1.13", "@opentelemetry/api@1.9.0", "hono@4.13.28"],

@@ -2,6 +2,7 @@
 import { expect, test } from "bun:test";
 import { assert } from "../../../src/base/assert";
 import { enrollmentMachine } from "../../../src/machines/enrollment/enrollment.machine";
+import { WAIT_REASONS } from "../../../src/machines/enrollment/wait-reasons";
 import { explore } from "../../checker/exploration/explore";
 import { DATA_KEPT, SERVES_OR_WAITS, SINGLE_CLUSTER } from "../../checker/exploration/properties";
 import { SEARCH_TIMEOUT_MS, testScenario } from "../../checker/exploration/scenario-tests";
@@ -11,13 +12,9 @@ import { nameMutants } from "../../checker/mutants/names";
 
 for (const scenario of Object.values(SMALL)) testScenario(scenario);
 
-test("the decision table lists every reason for which the nodes keep waiting", async () => {
-  const manual = await Bun.file(
-    new URL("../../../docs/reference/founding.md", import.meta.url),
-  ).text();
-  const listed = [...manual.matchAll(/\| wait: `(\w+)` \|/g)].map(([, reason]) => reason);
+test("the nodes keep waiting only for reasons that they can report", () => {
   const outcomes = [...Object.values(SMALL), ...LARGE].flatMap((scenario) => scenario.outcomes);
-  expect(outcomes.filter((one) => one !== "serves" && !listed.includes(one))).toEqual([]);
+  expect(outcomes.filter((one) => one !== "serves" && !WAIT_REASONS.includes(one))).toEqual([]);
 });
 
 test.each([

@@ -1,16 +1,19 @@
-/** Compares `decideFounding` with the manual's decision table, and tests the steps of pledging. */
+/** The decision table of `decideFounding`, its messages in the manual, and the steps of pledging. */
 import { expect, test } from "bun:test";
-import { readFileSync } from "node:fs";
-import { join } from "node:path";
 import { decodeInquiryReply, encodeInquiryReply } from "../../../src/codec/inquiries";
 import { decideFounding, needsBackup } from "../../../src/machines/enrollment/founding";
 import { replyToInquiry } from "../../../src/machines/enrollment/replies";
 import { describeWait, WAIT_REASONS } from "../../../src/machines/enrollment/wait-reasons";
+import { describeLostMajority } from "../../../src/machines/lost-majority";
 import { nextGeneration } from "../../../src/model/lineage";
+import { readPage } from "../../support/markdown";
 
 const [OWN, OTHER] = ["1".repeat(32), "2".repeat(32)];
 const FILE = { kind: "opened", path: "monday", checksum: 1 };
-const LATEST = { kind: "found", cluster: "lost", wasRestored: false, restores: "other" };
+const LATEST = {
+  ...{ kind: "found", cluster: "lost", wasRestored: false, restores: "other" },
+  ...{ alternatives: [], overlapping: [] },
+};
 
 const [EMPTY, DOWN] = [{ kind: "empty" }, { kind: "failed" }];
 const having = (...voters: object[]) => ({ voters, learners: [], removed: [] });
@@ -21,11 +24,11 @@ const member = (fields = {}) => ({
 const withNamesake = (fields = {}) =>
   member({ committed: having({ id: 1, name: "a", peerAddress: "a", diskId: "old", ...fields }) });
 
-/** The meaning of each phrase in the first three columns. */
+/** The meaning of each phrase in the first three columns of `TABLE`. */
 const NODES = {
   empty: {},
   restoring: { restoreFile: "backups", backup: FILE },
-  "`balsa restore`": { restoreFile: "backups", backup: FILE, mustFound: true },
+  "balsa restore": { restoreFile: "backups", backup: FILE, mustFound: true },
   pinned: { pinnedCluster: OWN },
   removed: { formerCluster: OWN },
   damaged: { formerCluster: OWN, damage: { clusterId: OWN, diskId: "damaged" } },
@@ -73,12 +76,42 @@ function applicantOf(node, replies, { ofC, ...backups } = {}) {
 }
 const decide = (applicant) => decideFounding(applicant, applicant);
 
-const manual = readFileSync(join(import.meta.dir, "../../../docs/reference/founding.md"), "utf8");
-const [table] = manual.slice(manual.indexOf("| this node | its peers |")).split("\n\n");
-const rows = table
-  .split("\n")
-  .slice(2)
-  .map((line) => line.slice(2).split(" | ").slice(0, 4));
+/** This node, its peers, the backups, and the decision or reason to wait. Commas mean "or". */
+const TABLE = [
+  ["empty", "all empty", "none, given up", "found"],
+  ["restoring, balsa restore", "all empty", "same file, given up", "found"],
+  ["balsa restore", "all empty", "newer backup, already restored, cannot be listed", "found"],
+  ["empty, restoring, pinned, removed, damaged", "a cluster without its name", "any", "join"],
+  ["empty, restoring, pinned, removed, damaged", "a cluster with its name", "any", "replace"],
+  ["any", "a cluster that has admitted it", "any", "start"],
+  [
+    "empty, restoring, balsa restore",
+    "one unreachable, one with other flags, one removed",
+    "none",
+    "not_all_empty",
+  ],
+  ["empty, restoring", "all empty, one unreachable", "newer backup", "earlier_cluster"],
+  ["restoring", "all empty, one unreachable", "already restored", "restore_unconfirmed"],
+  ["empty, restoring", "all empty, one unreachable", "cannot be listed", "unlistable"],
+  ["restoring, balsa restore", "all empty", "different files", "backups_differ"],
+  ["restoring, balsa restore", "all empty", "one unreadable", "backup_unreadable"],
+  ["restoring, balsa restore", "all empty", "one not yet open", "backup_pending"],
+  [
+    "balsa restore",
+    "a cluster with its name, a cluster without its name",
+    "any",
+    "cluster_running",
+  ],
+  ["pinned", "all empty, one unreachable", "any", "pinned"],
+  ["pinned", "another cluster", "any", "pinned_elsewhere"],
+  ["any", "a cluster without a leader", "any", "no_leader"],
+  ["empty, restoring, balsa restore", "two clusters", "any", "several_clusters"],
+  ["any", "both sides of a recovery", "any", "split_by_recovery"],
+  ["removed", "all empty, one unreachable, another cluster", "any", "removed"],
+  ["damaged", "all empty, one unreachable, another cluster", "any", "damaged"],
+  ["removed, damaged", "a cluster with its name at another address", "any", "replaced"],
+  ["any", "another process at its address", "any", "address_taken"],
+];
 
 function meaningsOf(cell: string, meanings: object): object[] {
   const phrases = cell === "any" ? Object.keys(meanings) : cell.split(", ");
@@ -86,20 +119,34 @@ function meaningsOf(cell: string, meanings: object): object[] {
   return phrases.map((phrase) => meanings[phrase]);
 }
 
-test.each(rows)("the manual: %s | %s | %s | %s", (nodes, peers, backups, expected) => {
-  for (const node of meaningsOf(nodes, NODES)) {
-    for (const replies of meaningsOf(peers, PEERS)) {
-      for (const found of meaningsOf(backups, BACKUPS)) {
-        const { kind, reason } = decide(applicantOf(node, replies, found));
-        expect(reason ? `wait: \`${reason.kind}\`` : `\`${kind}\``).toBe(expected);
-      }
-    }
+/** The words by which the manual lists the reasons to wait. */
+const QUOTES = [...readPage("docs/reference/founding.md").matchAll(/^- \*\*"(.+)"\*\*/gm)].map(
+  ([, quote]) => quote,
+);
+
+const applicantsOf = ([nodes, peers, backups]: string[]) =>
+  meaningsOf(nodes, NODES).flatMap((node) =>
+    meaningsOf(peers, PEERS).flatMap((replies) =>
+      meaningsOf(backups, BACKUPS).map((found) => applicantOf(node, replies, found)),
+    ),
+  );
+
+test.each(TABLE)("%s | %s | %s | %s", (nodes, peers, backups, expected) => {
+  for (const applicant of applicantsOf([nodes, peers, backups])) {
+    const { kind, reason } = decide(applicant);
+    expect(reason?.kind ?? kind).toBe(expected);
   }
 });
 
-test("the manual lists every reason to wait", () => {
-  const listed = rows.flatMap((row) => row[3].match(/^wait: `(.*)`/)?.[1] ?? []);
-  expect(listed.toSorted()).toEqual(WAIT_REASONS.toSorted());
+test("the table has every reason to wait, and the manual quotes each one's message", () => {
+  const rows = TABLE.filter((row) => WAIT_REASONS.includes(row[3]));
+  expect(rows.map((row) => row[3]).toSorted()).toEqual(WAIT_REASONS.toSorted());
+  const messages = rows
+    .flatMap(applicantsOf)
+    .map((applicant) => describeWait(decide(applicant).reason, applicant));
+  messages.push(describeLostMajority({ lost: ["b", "c"], survivors: ["a"] }));
+  expect(messages.filter((text) => !QUOTES.some((quote) => text.includes(quote)))).toEqual([]);
+  expect(QUOTES.filter((quote) => !messages.some((text) => text.includes(quote)))).toEqual([]);
 });
 
 const restoring = (changes = {}) => applicantOf(NODES.restoring, PEERS["all empty"], changes);

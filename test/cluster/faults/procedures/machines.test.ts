@@ -1,6 +1,6 @@
 /**
- * Follows machines.md from the installation to the loss of two machines. A machine is a folder
- * that stands for its root directory, and the test takes the place of scp, sudo and systemd.
+ * Follows machines.md from the installation to a restore. A machine is a folder that stands
+ * for its root directory, and the test takes the place of scp, sudo and systemd.
  */
 import { expect, test } from "bun:test";
 import { readFileSync, writeFileSync } from "node:fs";
@@ -10,6 +10,7 @@ import { Operator, section } from "./operator";
 
 const UNIT = readPage("deploy/systemd/balsa.service");
 const INSTALL = section("machines.md#Install each machine");
+const CONNECT = section("machines.md#Connect").block("export");
 const REPLACE = section("machines.md#Replace a machine");
 
 const unitSetting = (name: string) => new RegExp(`^${name}=(.+)$`, "m").exec(UNIT)?.[1] ?? "";
@@ -68,7 +69,7 @@ class Machine {
 }
 
 test(
-  "three machines survive a lost disk, a new address and the loss of two machines",
+  "three machines survive a lost disk, a new address, the loss of two machines and a restore",
   () =>
     Operator.run(async (operator) => {
       const prepare = section("machines.md#Prepare the files");
@@ -85,7 +86,7 @@ test(
       };
       for (const machine of [a, b, c]) await machine.install();
       await operator.settled(a.endpoint, "abc");
-      await operator.run(section("machines.md#Connect").block("export"));
+      await operator.run(CONNECT);
 
       await operator.stop("b");
       await b.install();
@@ -100,8 +101,24 @@ test(
       await operator.run(REPLACE.command("curl"));
 
       await operator.stop("ab");
-      await moved.run(REPLACE.block("balsa recover"));
+      await moved.run(section("machines.md#If two machines are lost").block("balsa recover"));
       for (const machine of [a, b]) await machine.install(withNewAddress);
+      await expectData(a);
+
+      const lost = await operator.settled(a.endpoint, "abc");
+      await operator.run(`${CONNECT.split("dist/")[0]}balsa backup balsa.backup
+        balsa delete greeting
+        for name in a b c; do
+          cp balsa.backup machine-$name/root
+          echo BALSA_CLUSTER_ID=${lost.cluster_id} >> machine-$name/etc/balsa/balsa.env
+        done`);
+      const restore = section("machines.md#Restore a backup");
+      for (const part of ["systemctl stop", "systemctl start"]) {
+        for (const machine of [a, b, moved]) await machine.run(restore.block(part));
+      }
+      await operator.logs("a", "restored a backup");
+      await expectData(a);
+      await a.run(`systemctl stop balsa\n${restore.block("rm ")}systemctl start balsa`);
       await expectData(a);
     }),
   600_000,

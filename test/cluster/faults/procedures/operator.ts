@@ -2,6 +2,7 @@
  * Runs the commands of the manual in a shell, in a temporary folder. Only their addresses change:
  * 10.0.x.y becomes the loopback address 127.0.x.y, and each port a free one.
  */
+import { expect } from "bun:test";
 import {
   closeSync,
   mkdirSync,
@@ -23,12 +24,12 @@ import { freePort } from "../../harness/ports";
 
 const POLL_MS = 200;
 
-/** The code in a section of a page, such as `recovery.md#Lost majority`. */
+/** The code in a section of a page, such as `recovery.md#Lost majority` or `tls.md#TLS`. */
 export function section(reference: string) {
   const [page, heading] = reference.split("#");
   const parts = readPage(`docs/operations/${page}`)
     .replaceAll("\\\n", "")
-    .split(/^#{2,} /m);
+    .split(/^#+ (?=[A-Z])/m);
   const text = parts.find((part) => part.startsWith(`${heading}\n`)) ?? "";
   const fence = /^ *```\w*\n(.*?)^ *```$/gms;
   const blocks = [...text.matchAll(fence)].map(([, code = ""]) => code);
@@ -43,6 +44,15 @@ export function section(reference: string) {
   };
   return { block: finder(blocks), command: finder([...lines, ...spans]) };
 }
+
+/** Removes what differs between runs: numbers, IDs, the choice of the leader and column widths. */
+const shapeOf = (text: string): string =>
+  text
+    .replace(/\b[\da-f]*\d[\da-f.]*/g, "0")
+    .replace(/\b([Nn]ode) [a-f]\b/g, "$1 _")
+    .replace(/\b(healthy|leads|Leader|Follower)\b/g, "_")
+    .replace(/\s+/g, " ")
+    .trim();
 
 export class Operator {
   readonly folder = mkdtempSync(join(tmpdir(), "balsa-procedure-"));
@@ -90,6 +100,17 @@ export class Operator {
     return out;
   }
 
+  /** Runs each `$` line of a console block, and checks the shape of the output below it. */
+  async replay(block: string): Promise<void> {
+    for (const step of block.split(/^ *\$ /m).slice(1)) {
+      const [command = "", ...shown] = step.split("\n");
+      const printed = shapeOf(await this.run(`{ ${command}; } 2>&1 || true`));
+      for (const part of shown.flatMap((line) => this.localize(line).split("…"))) {
+        expect(printed).toContain(shapeOf(part));
+      }
+    }
+  }
+
   /** Starts a node in the background. `setup` runs first, in the same shell. */
   start(name: string, command: string, setup = ""): void {
     const log = openSync(this.path(`${name}.log`), "w");
@@ -102,6 +123,10 @@ export class Operator {
     const children = [...names].map((name) => this.#processes.get(name));
     for (const child of children) child?.kill(signal);
     await Promise.all(children.map((child) => child?.exited));
+  }
+
+  async exited(name: string): Promise<void> {
+    await this.#processes.get(name)?.exited;
   }
 
   /** The output of the node's latest start. */

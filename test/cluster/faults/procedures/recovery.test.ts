@@ -1,36 +1,12 @@
 /** The disaster procedures of recovery.md, membership.md and backup.md, with their own commands. */
-import { expect, test } from "bun:test";
+import { expect } from "bun:test";
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { EVENT_MS_MAX } from "../../../support/timeouts";
 import { eventually } from "../../harness/deadline";
-import { Operator, section } from "./operator";
+import { apiOf, found, hostOf, procedure, read, SERVE, start } from "./named-cluster";
+import { section } from "./operator";
 
-const procedure = (title: string, play: (operator: Operator) => Promise<void>) =>
-  test(title, () => Operator.run(play), 400_000);
-
-const SERVE = section("membership.md#Named nodes").command("balsa serve");
 const LOST_MAJORITY = section("recovery.md#Lost majority");
-const hostOf = (name: string) => "abc".indexOf(name) + 1;
-const apiOf = (name: string) => `10.0.0.${hostOf(name)}:8080`;
-
-function start(operator: Operator, names: string, flags = "", serve = SERVE): void {
-  for (const name of names) {
-    const own = `--api ${apiOf(name)} --data data/${name} ${flags}`;
-    operator.start(name, `${serve.replace("--name a", `--name ${name}`)} ${own}`);
-  }
-}
-
-/** Founds a cluster whose node b has a key, and returns its ID. */
-async function found(operator: Operator): Promise<string> {
-  start(operator, "abc");
-  const { cluster_id } = await operator.settled(apiOf("b"), "abc");
-  await operator.client(apiOf("b")).set("key", "kept");
-  await read(operator, apiOf("b"));
-  return cluster_id;
-}
-
-const read = async (operator: Operator, endpoint: string, key = "key") =>
-  (await operator.client(endpoint).get(key))?.value;
 
 procedure("lost majority, with pinned nodes, backups and a running client", async (operator) => {
   const oldId = await found(operator);
@@ -61,7 +37,7 @@ procedure("lost majority, with pinned nodes, backups and a running client", asyn
   expect(await eventually("a backup", EVENT_MS_MAX, findBackup)).toContain(newId.slice(0, 16));
   expect(await operator.run("balsa backup verify backups --json")).toContain(newId);
 
-  // "Scaling down" in membership.md describes how to read the files that c has set aside.
+  // "Automatic removal" in membership.md describes how to read the files that c has set aside.
   await operator.stop("abc");
   await operator.run(`mkdir copy; cd data/c
     for file in removed-*; do cp "$file" "../../copy/\${file#removed-}"; done`);
@@ -128,7 +104,7 @@ procedure("undoing a mistake, and a backup of the revision before it", async (op
   expect(await read(operator, apiOf("a"), "config/theme")).toBe("dark");
 
   await operator.run("mv before.backup balsa.backup");
-  const verified = await operator.run(section("backup.md#Verifying a backup").command("verify"));
+  const verified = await operator.run(section("backup.md#Take a backup").command("verify"));
   expect(verified).toContain("revision 41");
 });
 

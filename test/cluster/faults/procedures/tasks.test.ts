@@ -1,0 +1,100 @@
+/** The everyday tasks of the operations pages, with their own commands and the output they show. */
+import { expect } from "bun:test";
+import { EVENT_MS_MAX } from "../../../support/timeouts";
+import { eventually } from "../../harness/deadline";
+import { apiOf, found, procedure, read, start } from "./named-cluster";
+import { section } from "./operator";
+
+const shownIn = (reference: string) => section(reference).block("$ ");
+
+procedure("checking, backing up and changing the members", async (operator) => {
+  operator.variables.BALSA_ENDPOINTS = [..."abc"].map(apiOf).join();
+  await found(operator);
+  await operator.replay(shownIn("membership.md#Transfer leadership"));
+  for (const page of [
+    "monitoring.md#Monitoring",
+    "storage.md#Disks",
+    "upgrades.md#Rolling upgrade",
+  ]) {
+    await operator.replay(shownIn(page));
+  }
+  await operator.replay(shownIn("backup.md#Take a backup"));
+
+  await operator.stop("c");
+  await operator.run("rm -r data/c");
+  start(operator, "c");
+  await operator.logs("c", "joining the cluster");
+  await operator.settled(apiOf("c"), "abc");
+  await operator.replay(shownIn("membership.md#Replace a node"));
+
+  operator.start("d", section("membership.md#Add a node").command("balsa serve"));
+  await operator.settled(apiOf("a"), "abcd");
+  await operator.replay(shownIn("membership.md#Remove a node"));
+  await operator.settled(apiOf("a"), "abc");
+
+  const rename = section("membership.md#Rename a node");
+  await operator.run(rename.command("balsa members remove"));
+  await operator.exited("c");
+  await operator.run(rename.command("mv "));
+  operator.start("x", rename.command("balsa serve"));
+  await operator.settled(apiOf("c"), "abx");
+  expect(await read(operator, apiOf("c"))).toBe("kept");
+
+  const security = section("security.md#Authentication and rights");
+  await operator.run(security.block("auth enable"));
+  await operator.replay(security.block("$ "));
+});
+
+procedure("turning on TLS, and renewing the certificates", async (operator) => {
+  const tls = section("tls.md#TLS");
+  await operator.run(tls.command("balsa certs"));
+  for (const name of "abc") {
+    const command = tls.command("balsa serve").replace(/(--name |node-)a\b/g, `$1${name}`);
+    operator.start(name, command.replace(apiOf("a"), apiOf(name)));
+  }
+  operator.clientOptions = { ca: await Bun.file(operator.path("certs/ca.crt")).text() };
+  await operator.settled(apiOf("a"), "abc");
+  await operator.replay(tls.block("$ "));
+  await operator.replay(shownIn("tls.md#Renewal"));
+  await operator.logs("a", "loaded a new certificate");
+});
+
+procedure("leadership returns to the main site", async (operator) => {
+  const steps = section("sites.md#Keep the leader near your applications");
+  const apis = { a: apiOf("a"), b: apiOf("b"), c: "10.0.1.1:8080" };
+  for (const [name, api] of Object.entries(apis)) {
+    const command = steps.command("balsa serve").replace("--name a", `--name ${name}`);
+    operator.start(name, command.replace(apis.a, api));
+  }
+  operator.variables.BALSA_ENDPOINTS = apis.a;
+  await operator.settled(apis.a, "abc");
+  await operator.run("balsa transfer c");
+  await eventually("a or b to lead", 3 * EVENT_MS_MAX, async () => {
+    const { leader_id, members } = await operator.settled(apis.a, "abc");
+    return members.find(({ id, name }) => id === leader_id && name !== "c") ?? null;
+  });
+  expect(await operator.run("balsa status")).toMatch(/ a +\w+ +80 .* c +Follower +50 /s);
+});
+
+procedure("a copy in a second site takes over", async (operator) => {
+  operator.variables.BALSA_ENDPOINTS = apiOf("a");
+  await found(operator);
+  await operator.run("balsa set greeting hello");
+  const copy = section("sites.md#Keep a copy in a second site");
+  await operator.run(copy.command("balsa members add"));
+  operator.start("d", copy.command("balsa serve"));
+  await eventually("the copy to catch up", EVENT_MS_MAX, () => read(operator, "10.0.1.1:8080"));
+  await operator.replay(copy.block("$ "));
+
+  await operator.stop("abc");
+  await operator.stop("d", "SIGTERM");
+  const failover = section("sites.md#Fail over to the copy");
+  await operator.run(failover.command("balsa recover"));
+  for (const [at, name] of [..."def"].entries()) {
+    const command = failover.command("balsa serve").replace("--name d", `--name ${name}`);
+    const own = command.replace("1.1:8080", `1.${at + 1}:8080`);
+    operator.start(name, name === "d" ? own : own.replace("data/copy", `data/${name}`));
+  }
+  await operator.settled("10.0.1.3:8080", "def");
+  expect(await read(operator, "10.0.1.3:8080", "greeting")).toBe("hello");
+});
