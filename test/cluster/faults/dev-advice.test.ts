@@ -1,5 +1,6 @@
 /** Runs the commands that the local cluster's messages advise, exactly as they are printed. */
 import { expect, test } from "bun:test";
+import { readPage } from "../../support/markdown";
 import { hasPrograms } from "../../support/requirements";
 import { DevFolder } from "../harness/dev-folder";
 
@@ -102,4 +103,26 @@ test.skipIf(!hasTools)("foreman: a port in use, and a node whose folder was dele
   expect(await folder.run(replace)).toContain("added node 4");
   await second.prints(/ready in/);
   await second.signalGroup("SIGINT");
+});
+
+test.skipIf(!hasTools)("the manual's second cluster, troubleshooting and reset", async () => {
+  const page = readPage("docs/operations/local-cluster.md");
+  await using folder = bareFolder();
+  folder.resetProcfile();
+  const [start] = /^npm start -- --port .*/m.exec(page.replace("8091", `${folder.port}`));
+  const endpoints = `--endpoints ${folder.address(1)}`;
+  const expectListed = async (failing: Promise<string>, text: string) => {
+    expect(page).toContain(text);
+    await expect(failing).rejects.toThrow(text);
+  };
+  const cluster = folder.start(start);
+  await cluster.prints(/ready in [\d.]+ s: dashboard http/);
+  await folder.balsa(`set key value ${endpoints}`);
+  await expectListed(folder.run(start), "are already running");
+  await expectListed(folder.balsa("dev heal"), "no balsa dev or npm start is running");
+  await cluster.signalGroup("SIGINT");
+
+  await folder.run(/^rm .*/m.exec(page)[0]);
+  await folder.start(start).prints(/ready in/);
+  expect(await folder.balsa(`list ${endpoints}`)).toBe("");
 });

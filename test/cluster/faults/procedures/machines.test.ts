@@ -11,6 +11,7 @@ import { Operator, section } from "./operator";
 const UNIT = readPage("deploy/systemd/balsa.service");
 const INSTALL = section("machines.md#Install each machine");
 const CONNECT = section("machines.md#Connect").block("export");
+const EXPORTS = CONNECT.replace(/^(?!export ).*/gm, "");
 const REPLACE = section("machines.md#Replace a machine");
 
 const unitSetting = (name: string) => new RegExp(`^${name}=(.+)$`, "m").exec(UNIT)?.[1] ?? "";
@@ -106,7 +107,8 @@ test(
       await expectData(a);
 
       const lost = await operator.settled(a.endpoint, "abc");
-      await operator.run(`${CONNECT.split("dist/")[0]}balsa backup balsa.backup
+      await operator.run(`${EXPORTS}
+        balsa backup balsa.backup
         balsa delete greeting
         for name in a b c; do
           cp balsa.backup machine-$name/root

@@ -100,15 +100,20 @@ export class Operator {
     return out;
   }
 
-  /** Runs each `$` line of a console block, and checks the shape of the output below it. */
-  async replay(block: string): Promise<void> {
+  /**
+   * Runs each `$` line of a console block, and checks the shape of the output below it. Returns the
+   * last output.
+   */
+  async replay(block: string, expectedCode = 0): Promise<string> {
+    let printed = "";
     for (const step of block.split(/^ *\$ /m).slice(1)) {
       const [command = "", ...shown] = step.split("\n");
-      const printed = shapeOf(await this.run(`{ ${command}; } 2>&1 || true`));
+      printed = await this.run(`{ ${command}; } 2>&1`, expectedCode);
       for (const part of shown.flatMap((line) => this.localize(line).split("…"))) {
-        expect(printed).toContain(shapeOf(part));
+        expect(shapeOf(printed)).toContain(shapeOf(part));
       }
     }
+    return printed;
   }
 
   /** Starts a node in the background. `setup` runs first, in the same shell. */
@@ -125,8 +130,9 @@ export class Operator {
     await Promise.all(children.map((child) => child?.exited));
   }
 
-  async exited(name: string): Promise<void> {
-    await this.#processes.get(name)?.exited;
+  exited(name: string): Promise<number> {
+    const exitCode = () => this.#processes.get(name)?.exitCode ?? null;
+    return eventually(`${name} to exit`, EVENT_MS_MAX, exitCode);
   }
 
   /** The output of the node's latest start. */

@@ -10,22 +10,26 @@ const shownIn = (reference: string) => section(reference).block("$ ");
 procedure("checking, backing up and changing the members", async (operator) => {
   operator.variables.BALSA_ENDPOINTS = [..."abc"].map(apiOf).join();
   await found(operator);
-  await operator.replay(shownIn("membership.md#Transfer leadership"));
-  for (const page of [
-    "monitoring.md#Monitoring",
-    "storage.md#Disks",
-    "upgrades.md#Rolling upgrade",
-  ]) {
-    await operator.replay(shownIn(page));
-  }
+  // The pages show what a healthy follower prints, and a busy machine delays that.
+  const showsInTheEnd = (page: string) =>
+    eventually(`the output of ${page}`, EVENT_MS_MAX, async () => {
+      await operator.replay(shownIn("membership.md#Transfer leadership"));
+      return operator.replay(shownIn(page));
+    });
+  await showsInTheEnd("monitoring.md#Monitoring");
+  await showsInTheEnd("storage.md#Disks");
+  await showsInTheEnd("upgrades.md#Rolling upgrade");
   await operator.replay(shownIn("backup.md#Take a backup"));
 
   await operator.stop("c");
+  await showsInTheEnd("recovery.md#Failures and recovery");
   await operator.run("rm -r data/c");
   start(operator, "c");
   await operator.logs("c", "joining the cluster");
   await operator.settled(apiOf("c"), "abc");
-  await operator.replay(shownIn("membership.md#Replace a node"));
+  expect(await showsInTheEnd("membership.md#Replace a node")).toMatch(/^ +4 +c /m);
+  await operator.run(section("incident-reports.md#Incident reports").command("balsa report"));
+  expect(await Bun.file(operator.path("incident.html")).text()).toContain("replaced itself");
 
   operator.start("d", section("membership.md#Add a node").command("balsa serve"));
   await operator.settled(apiOf("a"), "abcd");
@@ -34,7 +38,7 @@ procedure("checking, backing up and changing the members", async (operator) => {
 
   const rename = section("membership.md#Rename a node");
   await operator.run(rename.command("balsa members remove"));
-  await operator.exited("c");
+  expect(await operator.exited("c")).toBe(0);
   await operator.run(rename.command("mv "));
   operator.start("x", rename.command("balsa serve"));
   await operator.settled(apiOf("c"), "abx");
@@ -42,7 +46,7 @@ procedure("checking, backing up and changing the members", async (operator) => {
 
   const security = section("security.md#Authentication and rights");
   await operator.run(security.block("auth enable"));
-  await operator.replay(security.block("$ "));
+  await operator.replay(security.block("$ "), 1);
 });
 
 procedure("turning on TLS, and renewing the certificates", async (operator) => {
@@ -54,7 +58,9 @@ procedure("turning on TLS, and renewing the certificates", async (operator) => {
   }
   operator.clientOptions = { ca: await Bun.file(operator.path("certs/ca.crt")).text() };
   await operator.settled(apiOf("a"), "abc");
-  await operator.replay(tls.block("$ "));
+  await eventually("three reachable voters", EVENT_MS_MAX, async () =>
+    expect(await operator.replay(tls.block("$ "))).toContain("3 of 3"),
+  );
   await operator.replay(shownIn("tls.md#Renewal"));
   await operator.logs("a", "loaded a new certificate");
 });
@@ -83,17 +89,19 @@ procedure("a copy in a second site takes over", async (operator) => {
   const copy = section("sites.md#Keep a copy in a second site");
   await operator.run(copy.command("balsa members add"));
   operator.start("d", copy.command("balsa serve"));
-  await eventually("the copy to catch up", EVENT_MS_MAX, () => read(operator, "10.0.1.1:8080"));
+  expect(await read(operator, "10.0.1.1:8080")).toBe("kept");
   await operator.replay(copy.block("$ "));
 
   await operator.stop("abc");
   await operator.stop("d", "SIGTERM");
   const failover = section("sites.md#Fail over to the copy");
   await operator.run(failover.command("balsa recover"));
-  for (const [at, name] of [..."def"].entries()) {
-    const command = failover.command("balsa serve").replace("--name d", `--name ${name}`);
-    const own = command.replace("1.1:8080", `1.${at + 1}:8080`);
-    operator.start(name, name === "d" ? own : own.replace("data/copy", `data/${name}`));
+  const serve = failover.command("balsa serve");
+  operator.start("d", serve);
+  await operator.client("10.0.1.1:8080").set("key", "later");
+  for (const [name, host] of Object.entries({ e: "10.0.1.2", f: "10.0.1.3" })) {
+    const own = serve.replace(/(--name |data\/)(d|copy)\b/g, `$1${name}`);
+    operator.start(name, own.replace("10.0.1.1:8080", `${host}:8080`));
   }
   await operator.settled("10.0.1.3:8080", "def");
   expect(await read(operator, "10.0.1.3:8080", "greeting")).toBe("hello");
