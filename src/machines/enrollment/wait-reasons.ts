@@ -66,9 +66,10 @@ const WORDING: {
   pinned_elsewhere: (applicant) =>
     `no peer is a member of cluster ${applicant.pinnedCluster}, which --cluster-id ` +
     `requires${listPeers(applicant)}`,
-  pinned: ({ pinnedCluster }) =>
-    `--cluster-id is ${pinnedCluster}, but no reachable peer has data: start its members and ` +
-    "mount their volumes, or remove --cluster-id to restore a backup or to found a new cluster",
+  pinned: (applicant) =>
+    `--cluster-id is ${applicant.pinnedCluster}, but ${describeNoData(applicant)}: start its ` +
+    "members and mount their volumes, or remove --cluster-id to restore a backup or to found a " +
+    "new cluster",
   unlistable: (_, { cause }) =>
     `--backup-to cannot be listed, so it may have backups of an earlier cluster (${cause}): ` +
     "fix it, or found the cluster without --backup-to",
@@ -131,12 +132,19 @@ export const describeLatest = (latest: Pick<LatestBackup, "cluster" | "takenAt">
 function describeLoss(latest: LatestBackup, applicant: Applicant): string {
   const others = latest.overlapping.map((id) => `cluster ${id} ran at the same time`);
   const evidence = describeLatest(latest) + inParentheses(others);
-  const unknown = othersIn(applicant)
-    .filter(({ reply }) => reply.kind === "failed" && reply.mayVote !== false)
-    .map(({ name }) => name);
+  const unknown = findUnknownPeers(applicant).map(({ name }) => name);
   const start = unknown.length === 0 ? "" : `start ${formatList(unknown)}, which may have it, or `;
-  return `${evidence}, but no reachable peer has data: ${start}mount the volumes`;
+  return `${evidence}, but ${describeNoData(applicant)}: ${start}mount the volumes`;
 }
+
+/** The peers that may have data. One that objects to founding is known to be empty. */
+const findUnknownPeers = (applicant: Applicant): readonly Answer[] =>
+  othersIn(applicant).filter(({ reply }) => reply.kind === "failed" && reply.mayVote !== false);
+
+/** Quotes the errors, because a cluster that rejects this node's certificate looks absent. */
+const describeNoData = (applicant: Applicant): string =>
+  "no reachable peer has data" +
+  inParentheses(findUnknownPeers(applicant).flatMap((one) => describeAnswer(one, applicant)));
 
 const consentTo = ({ cluster, overlapping }: LatestBackup): string =>
   `--new-cluster-after ${[...overlapping, cluster].join()}`;

@@ -154,16 +154,19 @@ test("a listing without a response is an objection after 10 s", async () => {
   expect(await pending).toContain("no response");
 });
 
-test("an objection names the peers that may still have data", async () => {
-  const { config } = readInvocation(["--backup-to", store, "--name", "a"], {});
+test.each([
+  [[], "): start c, which may have it, or mount"],
+  [["--cluster-id", FIRST + LAST], "): start its members"],
+])("an objection with %j quotes the peers that may still have data", async (flags, advice) => {
+  const { config } = readInvocation(["--backup-to", store, "--name", "a", ...flags], {});
   const listing = await createLister(config, { clock: new FakeClock(), environment: {} })();
   const survey = [
-    { name: "b", reply: { kind: "failed", mayVote: false } },
-    { name: "c", reply: { kind: "failed" } },
+    { name: "b", reply: { kind: "failed", reason: "its own objection", mayVote: false } },
+    { name: "c", address: "c:1", reply: { kind: "failed", reason: "wrong certificate" } },
   ];
   const reply = replyToInquiry({ ...config, formerCluster: null, listing, survey });
   expect(decodeInquiryReply(encodeInquiryReply(reply))).toMatchObject({
-    reason: expect.stringContaining("has data: start c, which may have it, or mount"),
+    reason: expect.stringContaining(`has data (c at c:1: wrong certificate${advice}`),
     mayVote: false,
   });
 });
