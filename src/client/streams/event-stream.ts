@@ -105,7 +105,7 @@ async function openEvents(
   try {
     const start = () =>
       calls.run(
-        { retryPolicy: "read", lane: "stream", shape: streamShape, send },
+        { retryPolicy: "read", lane: "stream", isBackground: true, shape: streamShape, send },
         { ...options, signal: anySignal(runtime, options.signal, idleTimer.signal) },
       );
     const { data } = await longRequests.streamStarts.run(start, options.signal);

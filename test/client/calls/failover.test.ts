@@ -144,3 +144,18 @@ test.each([
   expect(limitsMs).toEqual(expected);
   expect(surroundings.nowMs() - startMs).toBeLessThan(2 * 2000 + 1000);
 });
+
+test("after one slow node, a watch gives the next one more time", async () => {
+  const network = new FakeNetwork();
+  const client = createClient({ endpoints: [A, B], surroundings: network.surroundings });
+  const limitsMs: number[] = [];
+  const record = (respond) => (request) => {
+    limitsMs.push(Number.parseInt(new URL(request.url).searchParams.get("timeout") ?? "0", 10));
+    return respond();
+  };
+  network.script(A, record(timedOut));
+  network.script(B, record(respondWith(400, "invalid_request")));
+  await network.settle(first(client.watch({ key: "k" })).catch(() => null));
+  expect(limitsMs).toEqual([1800, expect.any(Number)]);
+  expect(limitsMs[1]).toBeGreaterThan(4000);
+});
