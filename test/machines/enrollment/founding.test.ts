@@ -1,4 +1,4 @@
-/** The decision table of `decideFounding`, its messages in the manual, and the steps of pledging. */
+/** The decision table of `decideFounding`, its messages in the manual, and the pledges. */
 import { expect, test } from "bun:test";
 import { decodeInquiryReply, encodeInquiryReply } from "../../../src/codec/inquiries";
 import { decideFounding, needsBackup } from "../../../src/machines/enrollment/founding";
