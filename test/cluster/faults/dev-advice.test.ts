@@ -109,7 +109,7 @@ test.skipIf(!hasTools)("the manual's second cluster, troubleshooting and reset",
   const page = readPage("docs/operations/local-cluster.md");
   await using folder = bareFolder();
   folder.resetProcfile();
-  const [start] = /^npm start -- --port .*/m.exec(page.replace("8091", `${folder.port}`));
+  const start = /^npm start -- --port .*/m.exec(page)[0].replace(/\d+/, `${folder.port}`);
   const endpoints = `--endpoints ${folder.address(1)}`;
   const expectListed = async (failing: Promise<string>, text: string) => {
     expect(page).toContain(text);
