@@ -21,6 +21,7 @@ import {
 import type { NodeProcess } from "../harness/node-process";
 import { freePort } from "../harness/ports";
 import { sized } from "../harness/size";
+import { type LinkSpeed, slowProxy } from "../harness/slow-proxy";
 
 const INSTALLED = "installed a snapshot from the leader";
 
@@ -34,11 +35,16 @@ test("a joining node killed during its snapshot restarts and converges", () =>
     foundedWith({ keys: sized(100_000, 1_000_000), valueBytes: 100 }),
     async (cluster) => {
       const via = cluster.inTurn();
-      const joining = cluster.newcomer(4);
+      const listenPort = freePort();
+      const flags = ["--peer", `127.0.0.1:${listenPort}`];
+      const joining = cluster.newcomer(4, flags);
+      // At full speed, the transfer can finish between two polls.
+      let speed: LinkSpeed = { megabitsPerSecond: sized(10, 100) };
+      using _proxy = slowProxy(joining.options.peerPort, listenPort, () => speed);
       await add(cluster, via, joining);
       joining.start();
       for (const part of [0, 0.3, 0.6]) {
-        const node = part === 0 ? joining : cluster.restarted(joining, { flags: [] });
+        const node = part === 0 ? joining : cluster.restarted(joining, { flags });
         await eventually(`${part} of the snapshot`, EVENT_MS_MAX, async () => {
           const { installing } = await cluster.self(node);
           if (!installing) return null;
@@ -47,7 +53,8 @@ test("a joining node killed during its snapshot restarts and converges", () =>
         await node.kill();
         expect(node.log()).not.toContain(INSTALLED);
       }
-      const node = cluster.restarted(joining, { flags: [] });
+      speed = {};
+      const node = cluster.restarted(joining, { flags });
       await becomes(cluster, { node, via }, "voter");
       cluster.admit(node);
       await cluster.writable([node]);

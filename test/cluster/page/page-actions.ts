@@ -71,6 +71,8 @@ export async function setsKey(
 ): Promise<void> {
   await show(page, "Keys");
   await page.getByRole("button", { name: "New key" }).click();
+  // The form moves the focus after it has rendered, which would misdirect earlier input.
+  await waitForElement(page, ".key-editor input:focus");
   await page.getByLabel("Key", { exact: true }).fill(key);
   await page.getByLabel("Value", { exact: true }).fill(value);
   await page.getByRole("button", { name: "Set", exact: true }).click();
