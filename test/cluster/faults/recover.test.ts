@@ -68,7 +68,7 @@ test("recovering one survivor of three keeps its data and rejects the lost nodes
 /** Runs the recovery command of docs/operations/recovery.md on node b. */
 function recoverAsDocumented(nodes: NamedNodes, ...flags: readonly string[]) {
   const page = readFileSync(join(projectRoot, "docs/operations/recovery.md"), "utf8");
-  const [, command = ""] = /^1\. Run `balsa (recover .+)`/m.exec(page) ?? [];
+  const [, command = ""] = /^1\. Run `balsa (recover .+?)`/m.exec(page) ?? [];
   const { dataDirectory } = nodes.node("b").options;
   const args = command.split(" ").map((word) => (word === "data/b" ? dataDirectory : word));
   return balsa([], [...args, ...flags]);
