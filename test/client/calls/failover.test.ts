@@ -5,11 +5,11 @@ import { FakeNetwork } from "../fake-network";
 import { A, B, createClientFor, respondWith } from "../three-endpoints";
 
 const timedOut = respondWith(504, "timeout", { outcome: "unknown" });
+const timeoutOf = (request) =>
+  Number.parseInt(new URL(request.url).searchParams.get("timeout") ?? "0", 10);
 /** Responds when the timeout of the request is over, as a node without a leader does. */
 const slowly = (network, respond) => async (request) => {
-  await network.passes(
-    Number.parseInt(new URL(request.url).searchParams.get("timeout") ?? "0", 10),
-  );
+  await network.passes(timeoutOf(request));
   return respond();
 };
 const FAILURES = {
@@ -134,7 +134,7 @@ test.each([
   const client = createClient({ endpoints: [A, B], surroundings, timeoutMs: 60_000, tryTimeoutMs });
   const limitsMs: number[] = [];
   const record = (request) => {
-    limitsMs.push(Number.parseInt(new URL(request.url).searchParams.get("timeout") ?? "0", 10));
+    limitsMs.push(timeoutOf(request));
     return timedOut();
   };
   network.script(A, record, record, record);
@@ -150,7 +150,7 @@ test("after one slow node, a watch gives the next one more time", async () => {
   const client = createClient({ endpoints: [A, B], surroundings: network.surroundings });
   const limitsMs: number[] = [];
   const record = (respond) => (request) => {
-    limitsMs.push(Number.parseInt(new URL(request.url).searchParams.get("timeout") ?? "0", 10));
+    limitsMs.push(timeoutOf(request));
     return respond();
   };
   network.script(A, record(timedOut));

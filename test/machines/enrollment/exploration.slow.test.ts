@@ -12,7 +12,7 @@ import { nameMutants } from "../../checker/mutants/names";
 
 for (const scenario of Object.values(SMALL)) testScenario(scenario);
 
-test("the scenarios expect only reasons to wait that the manual lists", () => {
+test("the scenarios expect only known reasons to wait", () => {
   const outcomes = [...Object.values(SMALL), ...LARGE].flatMap((scenario) => scenario.outcomes);
   expect(outcomes.filter((one) => one !== "serves" && !WAIT_REASONS.includes(one))).toEqual([]);
 });

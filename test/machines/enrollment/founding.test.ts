@@ -11,8 +11,12 @@ import { readPage } from "../../support/markdown";
 const [OWN, OTHER] = ["1".repeat(32), "2".repeat(32)];
 const FILE = { kind: "opened", path: "monday", checksum: 1 };
 const LATEST = {
-  ...{ kind: "found", cluster: "lost", wasRestored: false, restores: "other" },
-  ...{ alternatives: [], overlapping: [] },
+  kind: "found",
+  cluster: "lost",
+  wasRestored: false,
+  restores: "other",
+  alternatives: [],
+  overlapping: [],
 };
 
 const [EMPTY, DOWN] = [{ kind: "empty" }, { kind: "failed" }];

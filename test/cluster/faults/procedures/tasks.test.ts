@@ -10,24 +10,24 @@ const shownIn = (reference: string) => section(reference).block("$ ");
 procedure("checking, backing up and changing the members", async (operator) => {
   operator.variables.BALSA_ENDPOINTS = [..."abc"].map(apiOf).join();
   await found(operator);
-  // The pages show what a healthy follower prints, and a busy machine delays that.
-  const showsInTheEnd = (page: string) =>
+  // The pages show the output of a healthy follower, so this retries with b as the leader.
+  const eventuallyReplay = (page: string) =>
     eventually(`the output of ${page}`, EVENT_MS_MAX, async () => {
       await operator.replay(shownIn("membership.md#Transfer leadership"));
       return operator.replay(shownIn(page));
     });
-  await showsInTheEnd("monitoring.md#Monitoring");
-  await showsInTheEnd("storage.md#Disks");
-  await showsInTheEnd("upgrades.md#Rolling upgrade");
+  await eventuallyReplay("monitoring.md#Monitoring");
+  await eventuallyReplay("storage.md#Disks");
+  await eventuallyReplay("upgrades.md#Rolling upgrade");
   await operator.replay(shownIn("backup.md#Take a backup"));
 
   await operator.stop("c");
-  await showsInTheEnd("recovery.md#Failures and recovery");
+  await eventuallyReplay("recovery.md#Failures and recovery");
   await operator.run("rm -r data/c");
   start(operator, "c");
   await operator.logs("c", "joining the cluster");
   await operator.settled(apiOf("c"), "abc");
-  expect(await showsInTheEnd("membership.md#Replace a node")).toMatch(/^ +4 +c /m);
+  expect(await eventuallyReplay("membership.md#Replace a node")).toMatch(/^ +4 +c /m);
   await operator.run(section("incident-reports.md#Incident reports").command("balsa report"));
   expect(await Bun.file(operator.path("incident.html")).text()).toContain("replaced itself");
 
