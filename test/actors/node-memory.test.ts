@@ -4,7 +4,7 @@ import { heapStats } from "bun:jsc";
 import { expect, test } from "bun:test";
 import { defaultLimits } from "../../src/actors/limits";
 import type { Transport } from "../../src/actors/links/transport";
-import { NodeActor } from "../../src/actors/node.actor";
+import { RaftNode } from "../../src/actors/raft-node";
 import { clusterId, diskId, logIndex, nodeId, startId } from "../../src/model/types";
 import { SimulatedDisk } from "../../src/simulation/disk/disk";
 import { openStore } from "../../src/store/directory/open-store";
@@ -46,10 +46,10 @@ const silent: Transport = {
   stop: () => Promise.resolve(),
 };
 
-function startNode(disk: SimulatedDisk): NodeActor {
+function startNode(disk: SimulatedDisk): RaftNode {
   const { clock, identity, projection, recovered, snapshots, store } = open(disk);
   expect(recovered.entries.length).toBe(ENTRIES);
-  return new NodeActor({
+  return new RaftNode({
     identity,
     recovered,
     log: new BufferingLog(store),

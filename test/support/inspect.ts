@@ -1,23 +1,23 @@
 /** The only place where tests depend on how a node holds its internals. */
 
-import { NodeActor } from "../../src/actors/node.actor";
 import type { NodeParts } from "../../src/actors/node-parts";
-import type { RaftHost } from "../../src/actors/raft/raft.actor";
+import type { RaftActor } from "../../src/actors/raft/raft.actor";
+import { RaftNode } from "../../src/actors/raft-node";
 import type { Clock } from "../../src/actors/runtime/clock";
 import type { SimulatedNode } from "../../src/simulation/node/node";
 
 /** The live modules of a node, by name. */
 export interface NodeInternals extends NodeParts {
   /** The current context of the Raft machine. */
-  readonly context: RaftHost["context"];
+  readonly context: RaftActor["context"];
   readonly clock: Clock;
 }
 
-type Started = NodeActor | { readonly actor: NodeActor };
+type Started = RaftNode | { readonly actor: RaftNode };
 type AnyNode = Started | Pick<SimulatedNode, "running"> | null | undefined;
 
 /** Invariants inspect every node after every event, so the result is built once per process. */
-const inspected = new WeakMap<NodeActor, NodeInternals>();
+const inspected = new WeakMap<RaftNode, NodeInternals>();
 
 /** Returns the internals of a node, or undefined if it is not running. */
 export function inspect(node: Started): NodeInternals;
@@ -25,7 +25,7 @@ export function inspect(node: AnyNode): NodeInternals | undefined;
 export function inspect(node: AnyNode): NodeInternals | undefined {
   const started = node && "running" in node ? node.running : node;
   if (!started) return undefined;
-  const actor = started instanceof NodeActor ? started : started.actor;
+  const actor = started instanceof RaftNode ? started : started.actor;
   let internals = inspected.get(actor);
   if (internals === undefined) {
     const { handle, parts } = actor;

@@ -12,14 +12,14 @@ import {
   type SnapshotOrigin,
 } from "../../store/snapshots/snapshot-format";
 import type { ClusterTime } from "../raft/cluster-time";
-import type { RaftHost } from "../raft/raft.actor";
+import type { RaftActor } from "../raft/raft.actor";
 import type { Clock } from "../runtime/clock";
 import { runInSlices } from "../runtime/slices";
 import type { StateReader } from "../state/state-reader";
 
 export interface BackupSourceOptions {
   readonly clock: Clock;
-  readonly host: Pick<RaftHost, "context">;
+  readonly host: Pick<RaftActor, "context">;
   readonly identity: Pick<Identity, "clusterId">;
   readonly limits: { readonly applySliceUnits: number };
   readonly projection: KvReader;

@@ -29,7 +29,7 @@ import type { Identity } from "../../store/ports";
 import type { Transport } from "../links/transport";
 import type { ClusterView } from "../members/cluster-view";
 import { every, type Interval, type Module } from "../raft/module";
-import type { RaftHost } from "../raft/raft.actor";
+import type { RaftActor } from "../raft/raft.actor";
 import type { Clock } from "../runtime/clock";
 import type { Logger } from "../runtime/logger";
 import type { Roster } from "./roster";
@@ -56,7 +56,7 @@ export interface RivalCheckOptions {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly inquire: Transport["inquire"];
-  readonly host: Pick<RaftHost, "context">;
+  readonly host: Pick<RaftActor, "context">;
   readonly roster: Pick<Roster, "state">;
   readonly view: Pick<ClusterView, "clusterId" | "links">;
 }

@@ -6,12 +6,12 @@
  * disks are. A stall of the whole cluster is the subject of `ProgressMonitor`.
  */
 import type { LogStore } from "../../store/ports";
-import type { RaftHost } from "../raft/raft.actor";
+import type { RaftActor } from "../raft/raft.actor";
 import type { Logger } from "../runtime/logger";
 import { DISK_HUNG } from "../runtime/phrases";
 
 export interface HungDiskDetectorOptions {
-  readonly host: Pick<RaftHost, "context" | "step">;
+  readonly host: Pick<RaftActor, "context" | "step">;
   readonly limits: { readonly leaderStallMsMax: number; readonly progressCheckMs: number };
   readonly log: Pick<LogStore, "isFull">;
   readonly logger: Logger;

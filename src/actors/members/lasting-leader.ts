@@ -2,7 +2,7 @@
 import { PRIORITY_WAIT } from "../../machines/raft/policy/automatic-transfer";
 import type { NodeId } from "../../model/types";
 import type { Module } from "../raft/module";
-import type { RaftHost, RoleStatus } from "../raft/raft.actor";
+import type { RaftActor, RoleStatus } from "../raft/raft.actor";
 import type { Clock } from "../runtime/clock";
 
 /** The wait of a voter matters only once its leadership has ended, so this needs no timer. */
@@ -12,7 +12,7 @@ export class LastingLeader implements Module {
 
   constructor(
     private readonly clock: Clock,
-    private readonly host: Pick<RaftHost, "step">,
+    private readonly host: Pick<RaftActor, "step">,
   ) {}
 
   onRoleChanged({ leaderId }: RoleStatus): void {

@@ -2,7 +2,7 @@
 import { RECOVER_OR_RESTORE } from "../../machines/lost-majority";
 import { isParticipating, mayVote } from "../../machines/raft/context";
 import type { RaftContext } from "../../machines/raft/types";
-import type { RaftHost } from "../raft/raft.actor";
+import type { RaftActor } from "../raft/raft.actor";
 import type { ClusterView } from "./cluster-view";
 import {
   getReachability,
@@ -56,7 +56,7 @@ function adviseOnLostEntries(voters: number, hasData: boolean): string {
 }
 
 /** Explains why the running node knows no leader. */
-export function describeNoLeader(host: RaftHost, view: ClusterView): string {
+export function describeNoLeader(host: RaftActor, view: ClusterView): string {
   const { context, roleStatus } = host;
   const peers = getReachability(host, view);
   return explainNoLeader({ context, state: roleStatus.state, peers, uptimeMs: view.uptimeMs });

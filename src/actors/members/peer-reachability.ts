@@ -4,7 +4,7 @@ import type { RaftContext } from "../../machines/raft/types";
 import type { ClusterStatus } from "../../model/cluster-status";
 import type { NodeId } from "../../model/types";
 import type { LinkStatus } from "../links/transport";
-import type { RaftHost } from "../raft/raft.actor";
+import type { RaftActor } from "../raft/raft.actor";
 import { duration } from "../runtime/phrases";
 import type { ClusterView } from "./cluster-view";
 
@@ -30,7 +30,7 @@ export interface PeerReachability {
 }
 
 /** Returns the reachability of every other member. */
-export function getReachability(host: RaftHost, view: ClusterView): readonly PeerReachability[] {
+export function getReachability(host: RaftActor, view: ClusterView): readonly PeerReachability[] {
   const { context } = host;
   const links = view.links();
   return peersOf(context).map((id) => {

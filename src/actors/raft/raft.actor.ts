@@ -21,7 +21,7 @@ export interface RoleStatus {
   readonly transferTo: NodeId | null;
 }
 
-export interface RaftHostOptions {
+export interface RaftActorOptions {
   readonly input: RaftInput;
   readonly clock: Clock;
   /** The machine to run. Tests can override its rules. */
@@ -57,8 +57,8 @@ const roles: Readonly<Record<RoleStatus["state"], Role>> = {
   leader: "Leader",
 };
 
-export class RaftHost {
-  readonly #options: RaftHostOptions;
+export class RaftActor {
+  readonly #options: RaftActorOptions;
   readonly #chart: Actor<RaftLogic>;
   readonly #fastPath: FastPath;
   readonly #timers: RestartableTimers;
@@ -72,7 +72,7 @@ export class RaftHost {
   #configurations: RaftContext["configurations"];
   #isConfigurationPending: boolean;
 
-  constructor(options: RaftHostOptions) {
+  constructor(options: RaftActorOptions) {
     this.#options = options;
     const { clock, input, machine } = options;
     this.#fastPath = FastPath.of(machine);

@@ -10,7 +10,7 @@ import type { KvReader } from "../../store/kv/kv-reader";
 import type { ProgressLimits } from "../health/progress-monitor";
 import type { ClusterTime } from "../raft/cluster-time";
 import { every, type Interval, type Module } from "../raft/module";
-import type { RaftHost } from "../raft/raft.actor";
+import type { RaftActor } from "../raft/raft.actor";
 import type { Clock } from "../runtime/clock";
 
 export const defaultTimeRecorderLimits = {
@@ -22,7 +22,7 @@ export type TimeRecorderLimits = Readonly<typeof defaultTimeRecorderLimits>;
 export interface TimeRecorderOptions {
   readonly clock: Clock;
   readonly limits: TimeRecorderLimits & Pick<ProgressLimits, "progressCheckMs">;
-  readonly host: Pick<RaftHost, "context" | "isServing" | "step">;
+  readonly host: Pick<RaftActor, "context" | "isServing" | "step">;
   readonly projection: Pick<
     KvReader,
     "appliedIndex" | "earliestDeadlineMs" | "lastTimeMs" | "leases"

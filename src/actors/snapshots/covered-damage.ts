@@ -1,11 +1,11 @@
 import type { CoveredDamageError } from "../../store/ports";
-import type { RaftHost } from "../raft/raft.actor";
+import type { RaftActor } from "../raft/raft.actor";
 import type { Logger } from "../runtime/logger";
 
 /** Warns of a damaged entry, and discards the log up to the snapshot that covers it. */
 export function discardCoveredDamage(
   { message, snapshotIndex }: CoveredDamageError,
-  host: Pick<RaftHost, "step">,
+  host: Pick<RaftActor, "step">,
   logger: Logger,
 ): void {
   const facts = { snapshot: snapshotIndex, why: message };

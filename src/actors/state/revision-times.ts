@@ -11,7 +11,7 @@ import type { RevisionSpan, RevisionTimesFile } from "../../store/directory/revi
 import type { KvReader } from "../../store/kv/kv-reader";
 import type { ClusterTime } from "../raft/cluster-time";
 import { every, type Interval, type Module } from "../raft/module";
-import type { RaftHost } from "../raft/raft.actor";
+import type { RaftActor } from "../raft/raft.actor";
 import type { Clock } from "../runtime/clock";
 import type { Logger } from "../runtime/logger";
 
@@ -25,7 +25,7 @@ const OFFSETS_MAX = 1024;
 export interface RevisionTimesOptions {
   readonly clock: Clock;
   readonly logger: Logger;
-  readonly host: Pick<RaftHost, "context">;
+  readonly host: Pick<RaftActor, "context">;
   readonly projection: Pick<KvReader, "compactedRevision" | "revision">;
   readonly time: Pick<ClusterTime, "estimateMs">;
   /** Without a file, the times are lost at a restart. */

@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import { defaultLimits } from "../../../src/actors/limits";
 import type { TransportHandlers } from "../../../src/actors/links/transport";
-import { NodeActor } from "../../../src/actors/node.actor";
+import { RaftNode } from "../../../src/actors/raft-node";
 import { clusterId, diskId, nodeId, startId } from "../../../src/model/types";
 import { SimulatedDisk } from "../../../src/simulation/disk/disk";
 import { openStore } from "../../../src/store/directory/open-store";
@@ -23,7 +23,7 @@ async function nodeOne() {
     onDurable: () => {},
     onFatal: () => expect.unreachable(),
   });
-  const node = new NodeActor({
+  const node = new RaftNode({
     ...opened,
     log: new BufferingLog(store),
     compaction: { snapshotIntervalMs: 300_000, snapshotEntries: 100_000 },

@@ -1,7 +1,7 @@
 /** How a node reacts to lost links and refused handshakes. */
 import { expect, test } from "bun:test";
 import { defaultLimits } from "../../../src/actors/limits";
-import { NodeActor } from "../../../src/actors/node.actor";
+import { RaftNode } from "../../../src/actors/raft-node";
 import { SimulatedDisk } from "../../../src/simulation/disk/disk";
 import { openStore } from "../../../src/store/directory/open-store";
 import { BufferingLog } from "../../../src/store/log/buffering-log";
@@ -24,7 +24,7 @@ function following() {
     ...{ nodeId: 1, clusterId: "c", founders, generateDiskId: () => diskOf(1) },
     ...{ onDurable() {}, onFatal: () => expect.unreachable() },
   });
-  const node = new NodeActor({
+  const node = new RaftNode({
     ...{ ...opened, clock, logger, timing, limits: defaultLimits, log: new BufferingLog(store) },
     ...{ startId: 1, apiAddress: "127.0.0.1:8081", peerAddress: null },
     compaction: { snapshotIntervalMs: 300_000, snapshotEntries: 100_000 },

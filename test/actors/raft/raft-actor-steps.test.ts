@@ -1,6 +1,6 @@
-/** How the Raft host orders its steps, reports changes, and stops after a failure. */
+/** How the Raft actor orders its steps, reports changes, and stops after a failure. */
 import { describe, expect, test } from "bun:test";
-import { RaftHost } from "../../../src/actors/raft/raft.actor";
+import { RaftActor } from "../../../src/actors/raft/raft.actor";
 import { defaultWindow } from "../../../src/machines/raft/progress";
 import { raftMachine } from "../../../src/machines/raft/raft.machine";
 import { FatalError } from "../../../src/model/errors";
@@ -28,7 +28,7 @@ function hosting(machine = raftMachine) {
     calls.push(detail);
     hooks[hook]?.();
   };
-  const host = new RaftHost({
+  const host = new RaftActor({
     ...{ clock, machine },
     input: {
       ...{ id: 1, diskId: diskOf(1), peerAddress: null, timing, window: defaultWindow },

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { RaftHost } from "../../../src/actors/raft/raft.actor";
+import { RaftActor } from "../../../src/actors/raft/raft.actor";
 import { assert } from "../../../src/base/assert";
 import { defaultWindow } from "../../../src/machines/raft/progress";
 import { raftMachine } from "../../../src/machines/raft/raft.machine";
@@ -12,7 +12,7 @@ test("a failing effect stops the node, and later effects do not run", () => {
   const clock = new FakeClock();
   const effects: string[] = [];
   const failures: FatalError[] = [];
-  const host = new RaftHost({
+  const host = new RaftActor({
     clock,
     machine: raftMachine,
     watch: null,

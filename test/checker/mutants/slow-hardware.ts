@@ -3,7 +3,7 @@ import { createHash } from "node:crypto";
 import { Roster } from "../../../src/actors/enrollment/roster";
 import { ProgressMonitor } from "../../../src/actors/health/progress-monitor";
 import { defaultLimits } from "../../../src/actors/limits";
-import { NodeActor } from "../../../src/actors/node.actor";
+import { RaftNode } from "../../../src/actors/raft-node";
 import { RetryState } from "../../../src/client/calls/retry-state";
 import { Leases } from "../../../src/client/coordination/leases";
 import { Lease } from "../../../src/client/coordination/renewed-lease";
@@ -279,10 +279,10 @@ export const slowHardwareMutants: readonly Mutant[] = [
     caughtBy: [TRANSFER_COMPLETES],
     patches: (countCall) => [
       replace(
-        NodeActor.prototype,
+        RaftNode.prototype,
         "handOver",
         () =>
-          function (this: NodeActor) {
+          function (this: RaftNode) {
             countCall();
             this.raft.step({ type: "transfer.requested", to: null });
           },

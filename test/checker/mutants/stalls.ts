@@ -1,6 +1,6 @@
 /** Faults under which heartbeats succeed and nothing commits, and bugs in the reaction to them. */
 import { ProgressMonitor } from "../../../src/actors/health/progress-monitor";
-import { RaftHost } from "../../../src/actors/raft/raft.actor";
+import { RaftActor } from "../../../src/actors/raft/raft.actor";
 import type { SimulatedNode } from "../../../src/simulation/node/node";
 import { inspect } from "../../support/inspect";
 import { STALLS } from "../check-names";
@@ -96,11 +96,11 @@ export const slowFollowerDisks: Script = {
 
 /** Keeps every leader from stepping down over a stall. */
 export const ignoreStalls: NonNullable<Mutant["patches"]> = (countCall) => [
-  replace<RaftHost["step"]>(
-    RaftHost.prototype,
+  replace<RaftActor["step"]>(
+    RaftActor.prototype,
     "step",
     (step) =>
-      function (this: RaftHost, event) {
+      function (this: RaftActor, event) {
         if (event.type === "progress.stalled") countCall();
         else step.call(this, event);
       },
