@@ -1,9 +1,13 @@
 /**
- * Leader election (Raft §5.2, §5.4.1) with pre-vote (Thesis §9.6). The rules in `policy` decide
- * when a node campaigns, and which node should lead.
+ * Leader election (Raft §5.2, §5.4.1) with pre-vote (Thesis §9.6).
+ *
+ * Raft assumes that a server never loses what it has stored. Balsa allows for lost and damaged
+ * disks, so it adds conditions on who votes and whose vote counts. Each is marked "Deviation". The
+ * rules in `policy` only decide when a node campaigns, and which node should lead.
  */
 import type { RequestVote } from "../../model/messages";
 import type { NodeId } from "../../model/types";
+import { isAheadOfPeers } from "./blank-founders";
 import {
   countsTowardQuorum,
   isDiskConfirmed,
@@ -15,7 +19,6 @@ import {
   votersOf,
 } from "./context";
 import { isAtLeastAsUpToDate, type LastEntry } from "./log-shape";
-import { isAheadOfPeers } from "./policy/blank-founders";
 import { initialTermState, nextTerm } from "./terms";
 import type { On, RaftContext, RaftUpdate } from "./types";
 
@@ -27,7 +30,10 @@ const getLastEntry = ({ log }: RaftContext): LastEntry => ({
   lastLogTerm: log.lastTerm,
 });
 
-/** The fields that PreVote and RequestVote share. */
+/**
+ * The fields that PreVote and RequestVote share. Deviation: `voterDisk` is the disk to which the
+ * candidate's log binds the receiver.
+ */
 type Candidacy = Pick<RequestVote, "lastLogIndex" | "lastLogTerm" | "voterDisk">;
 
 const buildCandidacy = (context: RaftContext, voter: NodeId): Candidacy => ({
@@ -35,18 +41,25 @@ const buildCandidacy = (context: RaftContext, voter: NodeId): Candidacy => ({
   voterDisk: voterDisk(context, voter),
 });
 
+/** "The voter denies its vote if its own log is more up-to-date" than the candidate's (§5.4.1). */
+const isUpToDate = (context: RaftContext, candidate: Candidacy): boolean =>
+  isAtLeastAsUpToDate(candidate, getLastEntry(context));
+
 /**
- * Whether this node would vote for the candidate. The candidate's log must be up to date, and this
- * node must be a voter that has lost no acknowledged entries. The candidate's configuration can
- * prove that this node is a voter: a node that has not yet received its own promotion must vote, or
- * a healthy majority could fail to elect a leader.
+ * Deviation: a node that has forgotten a vote or an entry could elect a second leader, or one that
+ * lacks committed entries. So it votes only if it has lost no acknowledged entries, and either:
+ *
+ * - The candidate's log binds it to its current disk as a voter. A node that has not yet received
+ *   its own promotion must vote, or a healthy majority could fail to elect a leader.
+ * - Its own log makes it a voter on this disk, and the rule for blank founders allows the vote.
  */
-export function wouldElect(context: RaftContext, candidate: Candidacy): boolean {
-  const isConfirmed = isDiskConfirmed(context, candidate.voterDisk);
-  if (!mayVote(context) && !isConfirmed) return false;
-  if (!isAtLeastAsUpToDate(candidate, getLastEntry(context))) return false;
-  return isConfirmed || isAheadOfPeers(context, candidate);
-}
+const isEligibleVoter = (context: RaftContext, candidate: Candidacy): boolean =>
+  isDiskConfirmed(context, candidate.voterDisk) ||
+  (mayVote(context) && isAheadOfPeers(context, candidate));
+
+/** The conditions that a vote and a pre-vote share: the paper's, and then Balsa's. */
+export const wouldElect = (context: RaftContext, candidate: Candidacy): boolean =>
+  isUpToDate(context, candidate) && isEligibleVoter(context, candidate);
 
 /**
  * "If votedFor is null or candidateId, and candidate's log is at least as up-to-date as receiver's
@@ -106,7 +119,10 @@ export function answerPreVote(context: RaftContext, event: On<"PreVote">): RaftU
   };
 }
 
-/** Counts a pre-vote only if it is for the next term. Other replies are stale. */
+/**
+ * Counts a pre-vote only if it is for the next term. Other replies are stale. Deviation: the
+ * sender's disk must count, as in `recordVote`.
+ */
 export function recordPreVote(context: RaftContext, event: On<"PreVoteReply">): RaftUpdate {
   const { sender, message } = event;
   if (!message.granted || message.term !== nextTerm(context.currentTerm)) return NO_UPDATE;
@@ -152,6 +168,7 @@ export function recordOwnVote(context: RaftContext, event: On<"hardState.durable
   return recordGrant(context, context.id);
 }
 
+/** Counts a granted vote. Deviation: the voter must run on the disk that the log binds it to. */
 export function recordVote(context: RaftContext, event: On<"RequestVoteReply">): RaftUpdate {
   const { sender, message } = event;
   if (!message.granted || !countsTowardQuorum(context, sender.from, sender.diskId))
@@ -170,9 +187,13 @@ export function recordGrant({ election }: RaftContext, voter: NodeId): RaftUpdat
 export const hasVoteQuorum = (context: RaftContext): boolean =>
   isQuorum(context, context.election?.granted);
 
-/** Whether these votes elect this node. */
+/**
+ * Whether these votes elect this node. The paper requires a majority of the voters, and a durable
+ * vote of its own. Deviation: the rule for blank founders also applies to that vote.
+ */
 export function isQuorum(context: RaftContext, granted: ReadonlySet<NodeId> | undefined): boolean {
-  if (!granted?.has(context.id) || !isAheadOfPeers(context, getLastEntry(context))) return false;
+  if (!granted?.has(context.id)) return false;
+  if (!isAheadOfPeers(context, getLastEntry(context))) return false;
   const voters = votersOf(context);
   return voters.filter((voter) => granted.has(voter.id)).length >= majority(voters.length);
 }

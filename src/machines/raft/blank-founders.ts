@@ -1,7 +1,10 @@
-/** Restricts the votes of a founding member that may have lost its disk. */
-import { configurationOf, hasBindings } from "../context";
-import { isAtLeastAsUpToDate, type LastEntry } from "../log-shape";
-import type { RaftContext } from "../types";
+/**
+ * A safety rule: it restricts the votes of a founding member that may have lost its disk. Such a
+ * member has no disk bindings in its log, so they cannot show the loss.
+ */
+import { configurationOf, hasBindings } from "./context";
+import { isAtLeastAsUpToDate, type LastEntry } from "./log-shape";
+import type { RaftContext } from "./types";
 
 /**
  * Whether this founding member still has only its initial state: an empty log or a restored backup,
