@@ -1,6 +1,23 @@
 /**
  * Leases and their attached keys. Deadlines use the log clock, which advances only while the
  * cluster has a leader.
+ *
+ * Invariant: only log entries change a lease, so all nodes agree on its deadline. It expires only
+ * in an entry whose time has reached that deadline, and that entry also deletes all its keys.
+ *
+ * 1. Grant. `api/service/handlers/leases.ts` proposes the command. `lease-commands.ts` applies it,
+ *    and adds the lease to this table. Its deadline is the entry's time plus the TTL.
+ * 2. Attach. A write that names the lease attaches its key (`kv-state.ts`). Deleting the key, or
+ *    setting it without that lease, detaches it.
+ * 3. Renew. The handler checks the rights, and `actors/writes/renewals.ts` batches renewals into
+ *    one entry. That sets each deadline to the entry's time plus the TTL, even if it has passed.
+ * 4. Expire. `actors/retention/expiry.ts` polls `takeDue`, and the leader proposes a revocation of
+ *    the overdue leases. It spares a lease that an earlier entry has renewed meanwhile.
+ * 5. Revoke. After an expiry or a client's request, `lease-commands.ts` deletes the keys at one
+ *    revision, and then the lease.
+ *
+ * A failover changes no deadline. The new leader has this table, and continues the log clock
+ * (`actors/raft/cluster-time.ts`).
  */
 
 import type { ByteReader } from "../../codec/byte-reader";
