@@ -2,6 +2,7 @@
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Step } from "./step";
+import { bunTestArguments, KUBERNETES } from "./test-files";
 import { listFiles } from "./working-tree";
 
 /** The seed of CI's randomized tests. `.ci/run` sets the same one for `npm test`. */
@@ -17,7 +18,6 @@ const SEEDS_PER_BATCH = 100;
 
 /** The ending of the files that `npm run test:sweep` runs. */
 const SLOW_TEST = ".slow.test.ts";
-const KUBERNETES = "test/kubernetes";
 /** The file names that `bun test` runs. */
 const TEST_FILE = /[._](test|spec)\.[cm]?[jt]sx?$/;
 
@@ -33,10 +33,9 @@ const CHECKS = npmScript("check", "check", "command");
 const SWEEP_TESTS = npmScript("sweep", "test:sweep", "requiredTests");
 const KUBERNETES_TESTS = { ...npmScript(KUBERNETES, "test:kubernetes", "tests"), skipExitCode: 2 };
 
-/** The limit for each test and hook is that of `test:etcd` and `test:install`. */
 const testFile = (path: string): Step => ({
   name: path,
-  command: ["bun", "test", `./${path}`, "--path-ignore-patterns", "none", "--timeout", "600000"],
+  command: ["bun", ...bunTestArguments([path])],
   kind: "tests",
   timeoutMs: TIMEOUT_MS,
 });

@@ -1,6 +1,6 @@
 /**
  * Replays figures 7 and 8 of the Raft paper and compares the result with the files in `traces/`. To
- * regenerate them, run `UPDATE_TRACES=1 bun test test/machines/raft/traces.test.ts` and review
+ * regenerate them, run `UPDATE_TRACES=1 npm run test:file -- raft/traces` and review
  * the diff.
  */
 import { test } from "bun:test";
