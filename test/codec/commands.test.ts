@@ -38,14 +38,14 @@ const commands = [
 
 describe("command encoding", () => {
   test.each(commands.map((command) => [command.success[0].key, command] as const))(
-    "round-trips %p",
+    "round-trips command %#, on key %p",
     (_key, command) => {
       expect(decodeCommand(encodeCommand(command))).toEqual(command);
     },
   );
 
   test.each(commands.map((command) => [command.success[0].key, command] as const))(
-    "decodes %p without copying its value",
+    "decodes command %#, on key %p, without copying its value",
     (_key, command) => {
       // Decode at an offset, as in an entry's record.
       const bytes = new Uint8Array([1, 2, 3, ...encodeCommand(command)]);

@@ -5,16 +5,16 @@ import released from "../released/30e57bf.messages.txt" with { type: "text" };
 import { appendEntries, entries, messages, plain } from "./sample-messages";
 
 describe("peer messages", () => {
-  for (const message of messages) {
+  for (const [at, message] of messages.entries()) {
     const name = message.kind === "raft" ? message.message.type : JSON.stringify(plain(message));
-    test(`round-trips ${name.slice(0, 70)}`, () => {
+    test(`round-trips sample ${at}: ${name.slice(0, 70)}`, () => {
       expect(plain(decodePeerMessage(encodePeerMessage(message)))).toEqual(plain(message));
     });
   }
 
-  for (const line of released.trimEnd().split("\n")) {
+  for (const [at, line] of released.trimEnd().split("\n").entries()) {
     const [name = "", hex = ""] = line.split(" ");
-    test(`matches the encoding of 30e57bf: ${name} ${hex.slice(0, 16)}`, () => {
+    test(`matches the encoding of 30e57bf, line ${at + 1}: ${name}`, () => {
       const read = decodePeerMessage(new Uint8Array(Buffer.from(hex, "hex")));
       expect(Buffer.from(encodePeerMessage(read)).toString("hex")).toBe(hex);
     });

@@ -144,7 +144,7 @@ test.each([
   ["must have exactly one action", { actions: ["startReads", "forgetHeard"] }, {}],
   ["must keep the state", { target: ".other" }, {}],
   ["may only restart the state's timers", { target: ".steady" }, { entry: "forgetHeard" }],
-])("an unsuitable mark is rejected: the transition %s", (message, fields, steady) => {
+])("unsuitable mark %# is rejected: the transition %s", (message, fields, steady) => {
   const tick = { actions: "startReads", meta: { fastIn: "role.steady" }, ...fields };
   const role = { initial: "steady", states: { steady, other: {} }, on: { tick } };
   const config = { id: "raft", initial: "role", states: { role } };

@@ -29,8 +29,8 @@ const txn = (success, { compares = [], failure = [] } = {}) => ({
 });
 const grant = (lease, ttlMs) => ({ op: "grant", idempotencyKey: null, lease, ttlMs });
 
-test.each(["commands that free space succeed on a full disk through the %s", "follower"])(
-  "whatever frees space works through the %s",
+test.each(["leader", "follower"])(
+  "commands that free space succeed on a full disk through the %s",
   async (role) => {
     const storeLimits = { ...tinyStore, reserveBytes: 16 * 1024 };
     const sim = simulate({ seed: role, nodes: 3, storeLimits });

@@ -81,22 +81,6 @@ test.each([
   [`${NOT_ALL_EMPTY} (b has --restore, unlike this node)`, [empty(), empty({ plan: "opposite" })]],
   ["another process answers at a:1, the address of a in --peers", [member(), member()]],
   ["ask c to replace 1", [empty(), member(), member({ committedIndex: 2 })]],
-  [
-    expect.stringContaining("`balsa recover` has split"),
-    [
-      empty(),
-      member({ hasLeader: false }),
-      member({ clusterId: nextGeneration("x", "1".repeat(12)) }),
-    ],
-  ],
-  [
-    expect.stringContaining("`balsa recover` has split"),
-    [
-      empty(),
-      member({ nodeId: 2, diskId: OTHERS[0].diskId }),
-      member({ nodeId: 3, committed: configurationOf(OTHERS[1]), committedIndex: 9 }),
-    ],
-  ],
   ["ask b to replace 1", [down, member(), member({ hasLeader: false, committedIndex: 2 })]],
   ["ask b to replace 4", [empty(), having(memberOf("a", 4, { peerAddress: "z:1" }))]],
   ["ask b to replace undefined", [empty(), having()]],
@@ -116,6 +100,27 @@ test.each([
   ],
 ])("an empty node concludes: %s", (conclusion, replies) => {
   expect(conclude(null, ...replies)).toEqual(conclusion);
+});
+
+test.each([
+  [
+    "generations",
+    [
+      empty(),
+      member({ hasLeader: false }),
+      member({ clusterId: nextGeneration("x", "1".repeat(12)) }),
+    ],
+  ],
+  [
+    "configurations",
+    [
+      empty(),
+      member({ nodeId: 2, diskId: OTHERS[0].diskId }),
+      member({ nodeId: 3, committed: configurationOf(OTHERS[1]), committedIndex: 9 }),
+    ],
+  ],
+])("an empty node detects a split by `balsa recover` from the members' %s", (_, replies) => {
+  expect(conclude(null, ...replies)).toContain("`balsa recover` has split");
 });
 
 const KEEPS = "this node keeps the data of cluster x until that admits it again";

@@ -296,3 +296,11 @@ export const commandDraft = (text: string): EntryDraft => ({
   kind: "command",
   command: command(text),
 });
+
+/** Names a message in a test's title: its type, and the outcome if it is a reply. */
+export function nameOf(message: RaftMessage): string {
+  if ("granted" in message) return `${message.type} (${message.granted ? "granted" : "denied"})`;
+  if ("accepted" in message)
+    return `${message.type} (${message.accepted ? "accepted" : "rejected"})`;
+  return message.type;
+}

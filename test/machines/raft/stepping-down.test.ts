@@ -12,6 +12,7 @@ import {
   declinesRead,
   hardState,
   logOf,
+  nameOf,
   opensRound,
   persists,
   preVoteReply,
@@ -52,7 +53,7 @@ interface Way {
 }
 
 const byMessage = (message: RaftMessage, after: Step = following): Way => ({
-  name: `${message.type} of a higher term`,
+  name: `${nameOf(message)} of a higher term`,
   take: (node) => node.receive(2, message),
   leads: {
     state: after.state,

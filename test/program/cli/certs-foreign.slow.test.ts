@@ -39,7 +39,7 @@ describe.skipIf(!hasOpenssl)("balsa certs beside another tool's files", () => {
     ["an intermediate CA", { extensions: [CA], issuer: "root" }],
     ["name constraints", { extensions: [CA, "nameConstraints=permitted;DNS:example.com"] }],
     ["extended key usage", { extensions: [CA, "extendedKeyUsage=serverAuth"] }],
-  ])("refuses a CA whose certificates might not verify: %s", async (reason, wanted) => {
+  ])("refuses a CA whose certificates might not verify: %s, %j", async (reason, wanted) => {
     using folder = new OpensslFolder();
     await folder.issue("root", { extensions: [CA] });
     await folder.issue("ca", wanted);

@@ -106,7 +106,7 @@ test.each([
   ["it holds 2 keys, but its header says 3", withHead({ keyCount: 3 })],
   ["it holds 1 cached results, but its header says 0", withHead({ cachedResultCount: 0 })],
   ...[HISTORY, SESSIONS, ALARMS].map((kind) => ["state hash mismatch", replacing(kind)]),
-])("a snapshot is rejected: %s", (reason, bytes) => {
+])("damaged snapshot %# is rejected: %s", (reason, bytes) => {
   const load = () => finish(loaderOf(bytes));
   expect(load).toThrow(SnapshotDamagedError);
   expect(load).toThrow(`(${reason})`);

@@ -111,7 +111,7 @@ test.each<[RegExp, BoltBuckets]>([
   [/whether authentication is on/, {}],
   [/at most 1000 accounts/, { ...flag(0), authUsers: () => many }],
   [/unknown permission/, { ...flag(0), authRoles: () => [role("r", [7, "a", ""])] }],
-])("refuses the file: %p", (cause, buckets) => {
+])("refuses file %#: %p", (cause, buckets) => {
   expect(() => read(buckets)).toThrow(cause);
 });
 

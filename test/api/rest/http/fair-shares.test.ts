@@ -225,21 +225,24 @@ describe("large responses", () => {
 describe("uploads", () => {
   const CHUNKED = { "transfer-encoding": "chunked" };
 
-  test.each([["/set"], ["/v1/txn"], ["/v1/batch"], ["/v1/leases"], ["/set", CHUNKED]])(
-    "stalled ones to %s give way",
-    async (...[path, framing]) => {
-      const { budget, node, setLarge, stall } = shared({ largeBytesMax: 100_000 });
-      const stalled = ["a", "b"].map((name) => stall(name, path, framing));
-      await until(() => budget("large_requests")?.holders.length === 2);
-      node.run(STALL_MS);
-      expect((await setLarge("other")).status).toBe(200);
-      expect(await (await Promise.race(stalled)).json()).toMatchObject({
-        status: 429,
-        outcome: "not_applied",
-        detail: expect.stringContaining("budget for large requests"),
-      });
-    },
-  );
+  test.each([
+    ["/set", "/set"],
+    ["/v1/txn", "/v1/txn"],
+    ["/v1/batch", "/v1/batch"],
+    ["/v1/leases", "/v1/leases"],
+    ["/set in chunks", "/set", CHUNKED],
+  ])("stalled ones to %s give way", async (...[, path, framing]) => {
+    const { budget, node, setLarge, stall } = shared({ largeBytesMax: 100_000 });
+    const stalled = ["a", "b"].map((name) => stall(name, path, framing));
+    await until(() => budget("large_requests")?.holders.length === 2);
+    node.run(STALL_MS);
+    expect((await setLarge("other")).status).toBe(200);
+    expect(await (await Promise.race(stalled)).json()).toMatchObject({
+      status: 429,
+      outcome: "not_applied",
+      detail: expect.stringContaining("budget for large requests"),
+    });
+  });
 
   test("a chunked body is handled like any other", async () => {
     const { as, budget, node } = shared();

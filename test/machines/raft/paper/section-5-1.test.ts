@@ -8,6 +8,7 @@ import {
   appendEntries,
   hardState,
   logOf,
+  nameOf,
   persists,
   preVote,
   preVoteReply,
@@ -103,19 +104,20 @@ const answerAsFollower = (message: RaftMessage): Step => {
 describe("§5.1 \"if one server's current term is smaller than the other's, it updates it\"", () => {
   for (const message of everyMessage(7)) {
     const { state, effects } = answerAsFollower(message);
+    const name = nameOf(message);
 
-    test(`§5.1 a follower adopts the term of ${message.type}, without a vote`, () => {
+    test(`§5.1 a follower adopts the term of ${name}, without a vote`, () => {
       const node = new MachineDriver({ ...inTerm(5), hardState: hardState(5, 3) });
       expect(node.receive(2, message)).toEqual({ state, effects: [persists(7), ...effects] });
     });
 
-    test(`§5.1 a pre-candidate becomes a follower when ${message.type} shows a higher term`, () => {
+    test(`§5.1 a pre-candidate becomes a follower when ${name} shows a higher term`, () => {
       const node = new MachineDriver(inTerm(5));
       preCampaign(node);
       expect(node.receive(2, message)).toEqual({ state, effects: [persists(7), ...effects] });
     });
 
-    test(`§5.1 a candidate becomes a follower when ${message.type} shows a higher term`, () => {
+    test(`§5.1 a candidate becomes a follower when ${name} shows a higher term`, () => {
       const node = new MachineDriver(inTerm(5));
       campaign(node);
       expect(node.receive(2, message)).toEqual({ state, effects: [persists(7), ...effects] });
