@@ -80,8 +80,10 @@ export class SimulatedCluster {
   readonly #parts: ClusterParts;
   readonly #nodes: SimulatedNode[];
   readonly #observers = new Observers<SimulatedNode>();
-  /** Chain hashes of all entries that any node has applied, starting at index 1. */
+  /** Chain hashes of all entries that any node has applied, starting at `#firstAppliedIndex`. */
   readonly #appliedChains: number[] = [];
+  /** Above 1 if the nodes started with a snapshot. The entries that it covers have the hash 0. */
+  #firstAppliedIndex = Number.POSITIVE_INFINITY;
   readonly #lastContexts = new Map<SimulatedNode, RaftContext>();
   /** The log of each member's latest process. It outlives the disk of a named node. */
   readonly #witnesses = new Map<NodeId, LogTracker>();
@@ -117,7 +119,8 @@ export class SimulatedCluster {
     this.#founding = this.recipe;
     this.network = streams || named ? new StreamNetwork(wiring) : new MessageNetwork(wiring);
     const { clock, network, recipe: options } = this;
-    const appliedChain = (index: LogIndex) => (index === 0 ? 0 : this.#appliedChains[index - 1]);
+    const appliedChain = (index: LogIndex) =>
+      index < this.#firstAppliedIndex ? 0 : this.#appliedChains[index - this.#firstAppliedIndex];
     this.#parts = {
       appliedChain,
       clock,
@@ -254,7 +257,8 @@ export class SimulatedCluster {
   }
 
   #recordApplied({ witness }: SimulatedNode, index: LogIndex): void {
-    if (index !== this.#appliedChains.length + 1) return;
+    if (this.#appliedChains.length === 0) this.#firstAppliedIndex = index;
+    if (index !== this.#firstAppliedIndex + this.#appliedChains.length) return;
     const chain = witness.chainAt(index);
     assert(chain !== undefined, "an applied entry must be in the log");
     this.#appliedChains.push(chain);

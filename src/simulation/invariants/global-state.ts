@@ -43,27 +43,30 @@ export class GlobalState {
   /** The committed configurations. The last is in effect. */
   readonly configurations: ConfigurationEntry[] = [];
   readonly #cluster: SimulatedCluster;
-  /** Chain hashes of the committed entries, starting at index 1. */
+  /** The last index of the snapshot that the founders started with, or 0. */
+  readonly #baseIndex: number;
+  /** Chain hashes of the committed entries after `#baseIndex`. */
   readonly #committed: number[] = [];
   /** The term and the voters of each commit. */
   readonly #committedIn: CommitRange[] = [];
-  /** Every configuration that was ever appended, with its chain, by index. */
+  /** Every configuration that was ever appended, with its chain, by `#offsetOf` its index. */
   readonly #appended: Appended[][] = [];
   /** By index: one for each term that the index was ever written under. */
-  readonly #seenEntries: SeenEntry[][] = [];
+  readonly #seenEntries = new Map<LogIndex, SeenEntry[]>();
 
-  constructor(cluster: SimulatedCluster) {
+  constructor(cluster: SimulatedCluster, baseIndex = 0) {
+    this.#baseIndex = baseIndex;
     this.#cluster = cluster;
   }
 
   /** The last committed entry. */
   get committedIndex(): LogIndex {
-    return logIndex(this.#committed.length);
+    return logIndex(this.#baseIndex + this.#committed.length);
   }
 
   /** undefined where nothing is committed. */
   committedChain(index: LogIndex): number | undefined {
-    return index === 0 ? 0 : this.#committed[index - 1];
+    return index <= this.#baseIndex ? 0 : this.#committed[this.#offsetOf(index)];
   }
 
   /**
@@ -77,7 +80,7 @@ export class GlobalState {
     const before = this.configurations.at(-1)?.index ?? -1;
     const fresh = context.configurations.filter((entry) => entry.index <= index);
     this.configurations.push(...fresh.filter((entry) => entry.index > before));
-    for (let next = this.#committed.length + 1; next <= index; next++) {
+    for (let next = this.committedIndex + 1; next <= index; next++) {
       this.#committed.push(leader.witness.chainAt(logIndex(next)) ?? Number.NaN);
     }
     const commitRange = this.#committedIn.at(-1);
@@ -107,7 +110,7 @@ export class GlobalState {
   /** Configurations that are not committed, and that some of these nodes may have in their logs. */
   pendingOf(nodes: readonly SimulatedNode[]): readonly Configuration[] {
     return this.#appended
-      .slice(this.committedIndex + 1)
+      .slice(this.#committed.length)
       .flat()
       .filter(({ chain, index }) => nodes.some(({ witness }) => witness.chainAt(index) === chain))
       .map(({ configuration }) => configuration);
@@ -116,7 +119,7 @@ export class GlobalState {
   /** Returns the latest configuration on a node's disk, even if the node is down, or null. */
   configurationOn({ witness }: SimulatedNode): Configuration | null {
     const found = this.#appended
-      .slice(0, witness.durableIndex + 1)
+      .slice(0, Math.max(0, witness.durableIndex - this.#baseIndex))
       .flat()
       .findLast(({ chain, index }) => witness.chainAt(index) === chain);
     return found?.configuration ?? null;
@@ -127,8 +130,8 @@ export class GlobalState {
       for (const { configuration, index } of entries) {
         if (configuration === null) continue;
         const chain = witness.chainAt(index);
-        const known = this.#appended[index] ?? [];
-        this.#appended[index] = known;
+        const known = this.#appended[this.#offsetOf(index)] ?? [];
+        this.#appended[this.#offsetOf(index)] = known;
         if (known.some((one) => one.chain === chain)) continue;
         known.push({ chain, configuration, index });
       }
@@ -142,9 +145,9 @@ export class GlobalState {
 
   /** The chain first seen under this index and term; a new pair is remembered. */
   sight(index: LogIndex, seenEntry: SeenEntry): SeenEntry | null {
-    const known = this.#seenEntries[index];
+    const known = this.#seenEntries.get(index);
     if (known === undefined) {
-      this.#seenEntries[index] = [seenEntry];
+      this.#seenEntries.set(index, [seenEntry]);
       return null;
     }
     const same = known.find(({ term }) => term === seenEntry.term);
@@ -162,5 +165,9 @@ export class GlobalState {
       else if (witness.durableIndex >= index && witness.chainAt(index) === chain) holders++;
     }
     return holders >= majority(voters.length);
+  }
+
+  #offsetOf(index: LogIndex): number {
+    return index - this.#baseIndex - 1;
   }
 }

@@ -31,7 +31,8 @@ export const readLog: ActionKind<Params> = {
     const target = run.target(node);
     const { actor } = target.running ?? {};
     if (actor === undefined || target.isPaused) return;
-    const from = logIndex(1 + Math.floor(share * actor.appliedIndex));
+    const { index: base } = run.origin;
+    const from = logIndex(base + 1 + Math.floor(share * Math.max(0, actor.appliedIndex - base)));
     const isCompacted = from <= (target.running?.log.baseIndex ?? 0);
     const page = pageOf((done) =>
       actor.handle.execute({ kind: "log", from, limit }, trusted(0), done),

@@ -1,4 +1,5 @@
 import { type BitFlip, drawBitFlip } from "../environment/bit-flip";
+import { listSegments } from "../invariants/stored-log";
 import type { ActionKind } from "../scenario";
 
 /**
@@ -11,7 +12,7 @@ export const rot: ActionKind<BitFlip> = {
   draw: drawBitFlip,
   perform(run, { node, place, bit, downMs }) {
     const victim = run.target(node);
-    const segments = victim.disk.list().filter((name) => name.startsWith("log-"));
+    const segments = listSegments(victim.disk);
     const older = segments.slice(0, -1);
     const file = older[Math.floor(place * older.length)];
     if (file === undefined || !run.allowForgetting(victim, "log")) return;

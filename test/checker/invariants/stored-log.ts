@@ -10,6 +10,13 @@ const RECORD_BYTES_MAX = 128;
 
 export const isSegment = (name: string): boolean => name.startsWith("log-");
 
+/** The names of a disk's segments, oldest first. A longer name has a higher number. */
+export const listSegments = (disk: SimulatedDisk): readonly string[] =>
+  disk
+    .list()
+    .filter(isSegment)
+    .sort((a, b) => a.length - b.length);
+
 /** The intact records of one segment. */
 export interface StoredSegment {
   /** Byte offsets of the record boundaries. */
@@ -37,13 +44,13 @@ const contentsOf = (disk: SimulatedDisk, name: string): Uint8Array =>
 
 /** The newest segment; null on a disk without a log. */
 export function newestSegment(disk: SimulatedDisk): (StoredSegment & { name: string }) | null {
-  const name = disk.list().findLast(isSegment);
+  const name = listSegments(disk).at(-1);
   return name === undefined ? null : { ...readSegment(contentsOf(disk, name)), name };
 }
 
 /** Number of the last batch of the whole log; 0 where there is none. */
 export function lastBatchOf(disk: SimulatedDisk): number {
-  for (const name of disk.list().filter(isSegment).toReversed()) {
+  for (const name of listSegments(disk).toReversed()) {
     const { lastBatch } = readSegment(contentsOf(disk, name));
     if (lastBatch > 0) return lastBatch;
   }

@@ -13,17 +13,22 @@ import {
 import type { SimulatedCluster } from "../../../src/simulation/cluster/cluster";
 import type { ClusterObserver } from "../../../src/simulation/node/node";
 import { KvProjection } from "../../../src/store/kv/kv-projection";
+import { type Origin, projectionOf, stateAt } from "../environment/old-directory";
 
 export class Fold {
   readonly #projection: KvProjection;
-  /** The state after each entry, starting with the empty state. */
-  readonly #states: string[];
+  /** The state after each entry, starting with the origin. */
+  readonly #states = new Map<LogIndex, string>();
   /** The configurations that follow the initial one. */
   readonly #configurations: ConfigurationEntry[] = [];
 
-  constructor(private readonly cluster: SimulatedCluster) {
-    this.#projection = new KvProjection(cluster.recipe.idempotencyLimits);
-    this.#states = [stateText(this.#projection)];
+  constructor(
+    private readonly cluster: SimulatedCluster,
+    origin: Origin,
+  ) {
+    this.#projection = projectionOf(stateAt(origin, cluster.recipe.idempotencyLimits));
+    // Nodes that join an old cluster start empty.
+    for (const projection of [new KvProjection(), this.#projection]) this.#record(projection);
   }
 
   /** Takes each entry from the first node to apply it. State machine safety covers the others. */
@@ -31,7 +36,7 @@ export class Fold {
 
   /** Whether the projection matches the reference at its applied index. */
   isTrue(projection: KvProjection): boolean {
-    return this.#states[projection.appliedIndex] === stateText(projection);
+    return this.#states.get(projection.appliedIndex) === stateText(projection);
   }
 
   /** Returns the configurations up to the one in effect at `index`, oldest first. */
@@ -40,10 +45,14 @@ export class Fold {
     return [initial, ...this.#configurations.filter((entry) => entry.index <= index)];
   }
 
+  #record(projection: KvProjection): void {
+    this.#states.set(projection.appliedIndex, stateText(projection));
+  }
+
   #apply(entry: LogEntry): void {
     if (entry.index !== this.#projection.appliedIndex + 1) return;
     this.#projection.apply(entry);
-    this.#states.push(stateText(this.#projection));
+    this.#record(this.#projection);
     const { configuration, index } = entry;
     if (configuration !== null) this.#configurations.push({ index, configuration });
   }

@@ -13,6 +13,7 @@ import type { WriteCall } from "../../../src/simulation/cluster/write-call";
 import type { ClusterObserver, SimulatedNode } from "../../../src/simulation/node/node";
 import type { IdempotencyLimits } from "../../../src/store/kv/idempotency";
 import type { KeyPage, KeyRange } from "../../store/kv/pages";
+import type { Origin } from "../environment/old-directory";
 import { canonicalResult, KvModel } from "./kv-model";
 import { requestFingerprint, valueText } from "./result-cache-model";
 import { canonicalItem, itemText, resultsText } from "./txn-model";
@@ -48,9 +49,10 @@ export class LogOrder {
     limits: IdempotencyLimits,
     violate: (detail: string) => never,
     excuse: Excuse = () => false,
+    origin?: Origin,
   ) {
     this.#excuse = excuse;
-    this.model = new KvModel(limits);
+    this.model = new KvModel(limits, origin);
     this.#violate = violate;
   }
 

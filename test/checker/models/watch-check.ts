@@ -75,7 +75,8 @@ export class WatchCheck {
 
   /** No watched key has changed between the last delivered revision and `at`. */
   #skipTo(at: number): void {
-    for (let missed = this.next ?? at; missed < at; missed++) {
+    const first = Math.max(this.next ?? at, this.#run.origin.revision);
+    for (let missed = first; missed < at; missed++) {
       if (this.#changesAt(missed).length > 0) this.violate(`never receives revision ${missed}`);
     }
     this.next = at;
