@@ -3,6 +3,7 @@ import { describe, expect, test } from "bun:test";
 import { DISK_HUNG } from "../../src/actors/runtime/phrases";
 import { simulate } from "../../src/simulation/cluster/simulation";
 import { DEFAULT_TIMING, MEGABIT } from "../checker/conditions";
+import { unequalLinks } from "../checker/mutants/lasting-faults";
 import { playScript } from "../checker/mutants/script";
 import {
   crashingFavorite,
@@ -156,6 +157,10 @@ describe("a leader whose links are slow", () => {
     send(kit, leader, { count, bytes });
     kit.get("key", { on: followers[0], timeoutMs: 8000 }).wait();
     expect(kit.leader()).not.toBe(leader);
+  });
+
+  test.each(["2", "4"])("is replaced at 100 and 180 kbit/s with mixed values, seed %s", (seed) => {
+    expect(() => playScript(unequalLinks, seed, {})).not.toThrow();
   });
 
   test.each([

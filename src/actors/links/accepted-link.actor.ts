@@ -92,7 +92,7 @@ export class AcceptedLink implements FrameHandlers {
     this.backlog?.onFrameCompleted();
     if (this.peer === null) this.onHandshakeFrame(type, body);
     else if (type === "message") this.handlers.onMessage(this.peer, body);
-    else if (type === "ping") this.machine.send({ type: "ping.received" });
+    else if (type === "ping") this.onPing();
     else throw new MalformedError("link", `a ${type} frame on an open link`);
   }
 
@@ -106,6 +106,11 @@ export class AcceptedLink implements FrameHandlers {
 
   onFault(reason: string): void {
     this.machine.send({ type: "stream.faulted", reason });
+  }
+
+  private onPing(): void {
+    this.backlog?.onPing();
+    this.machine.send({ type: "ping.received" });
   }
 
   private checkBacklog(count: number): void {

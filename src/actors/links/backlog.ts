@@ -6,6 +6,7 @@
  * - A large message is no contact, so the election timeout runs.
  * - Small messages would each renew the leader's lease, however outdated they are. So the link is
  *   closed, which discards its queue, and the leader sends the entries again in large messages.
+ * - A large message may finish, but it does not excuse the small messages that follow it.
  */
 import type { LinkLimits } from "./link-environment";
 
@@ -32,6 +33,10 @@ export class Backlog {
   #completedMs: number;
   /** When the last silence ended. It can be a pause of either process, and shows no speed. */
   #resumedMs = Number.NEGATIVE_INFINITY;
+  /** The bytes by which the recent samples within frames fell short of the minimum speed. */
+  #shortfallBytes = 0;
+  /** The last time that a slow, large message delayed the ping. Null once a ping has arrived. */
+  #excusedMs: number | null = null;
 
   constructor(
     private readonly limits: LinkLimits,
@@ -45,34 +50,64 @@ export class Backlog {
 
   /** `continuesFrame` is whether the previous chunk ended within a frame. */
   onChunk(bytes: number, continuesFrame: boolean, nowMs: number): BacklogSignal | null {
-    const { backlogReportMs, connection, largeMessageMs } = this.limits;
+    const { backlogReportMs, connection } = this.limits;
     const sample = this.#withinFrames;
     if (nowMs - this.#lastChunkMs > connection.pingIntervalMs) this.#resumedMs = nowMs;
     this.#lastChunkMs = nowMs;
     sample.bytes += bytes;
     this.#sincePong.bytes += bytes;
     const isDue = nowMs - sample.sinceMs >= backlogReportMs;
-    const isContact = continuesFrame && isDue && this.#isFastEnough(sample, nowMs);
+    const isContact = continuesFrame && isDue && this.#coversShortfall(sample, nowMs);
     if (isDue || !continuesFrame) restart(sample, nowMs);
-    if (isContact) return "contact";
-    const lateMs = nowMs - this.#sincePong.sinceMs - 2 * connection.pingIntervalMs;
-    if (lateMs <= 0) return null;
-    const isLarge = continuesFrame && nowMs - this.#completedMs >= largeMessageMs;
-    if (isLarge || this.#isFastEnough(this.#sincePong, nowMs)) return "keepAlive";
-    const slowMs = Math.min(lateMs, nowMs - this.#resumedMs);
-    return slowMs > connection.silenceTimeoutMs ? "tooSlow" : null;
+    if (!isContact) return this.#checkPing(continuesFrame, nowMs);
+    this.#excusedMs = null;
+    return "contact";
   }
 
   onFrameCompleted(): void {
     this.#completedMs = this.#lastChunkMs;
   }
 
+  onPing(): void {
+    this.#excusedMs = null;
+  }
+
   onPongSent(nowMs: number): void {
     restart(this.#sincePong, nowMs);
   }
 
-  #isFastEnough({ bytes, sinceMs }: Sample, nowMs: number): boolean {
-    return bytes >= this.limits.linkBytesPerMsMin * (nowMs - sinceMs);
+  /**
+   * A sample holds only a few packets, so one more of them makes a slow link look fast. The next
+   * sample must therefore make up for a slow one. The cap lets a link recover quickly.
+   */
+  #coversShortfall(sample: Sample, nowMs: number): boolean {
+    const { backlogReportMs, linkBytesPerMsMin } = this.limits;
+    const bytes = this.#shortfallBytes + this.#missingBytes(sample, nowMs);
+    this.#shortfallBytes = Math.min(Math.max(0, bytes), linkBytesPerMsMin * backlogReportMs);
+    return bytes <= 0;
+  }
+
+  #checkPing(continuesFrame: boolean, nowMs: number): BacklogSignal | null {
+    const { connection, largeMessageMs } = this.limits;
+    const isLarge = continuesFrame && nowMs - this.#completedMs >= largeMessageMs;
+    if (this.#excusedMs !== null) {
+      if (isLarge) this.#excusedMs = nowMs;
+      else if (this.#completedMs - this.#excusedMs > largeMessageMs) return "tooSlow";
+    }
+    const lateMs = nowMs - this.#sincePong.sinceMs - 2 * connection.pingIntervalMs;
+    if (lateMs <= 0) return null;
+    if (this.#missingBytes(this.#sincePong, nowMs) <= 0) return "keepAlive";
+    const measuredMs = nowMs - this.#resumedMs;
+    if (isLarge) {
+      if (measuredMs >= largeMessageMs) this.#excusedMs = nowMs;
+      return "keepAlive";
+    }
+    return Math.min(lateMs, measuredMs) > connection.silenceTimeoutMs ? "tooSlow" : null;
+  }
+
+  /** Negative if the sample exceeds the minimum speed. */
+  #missingBytes({ bytes, sinceMs }: Sample, nowMs: number): number {
+    return this.limits.linkBytesPerMsMin * (nowMs - sinceMs) - bytes;
   }
 }
 

@@ -29,3 +29,36 @@ test.each([
 test("a pause of either process is not taken for a slow link", () => {
   expect(receive({ kbits: 8, messageBytes: 50, fromMs: 5500 })).toEqual([]);
 });
+
+test("a slow link is no contact if its packets arrive at uneven intervals", () => {
+  const backlog = new Backlog(defaultLinkLimits, 0);
+  const signals = new Set();
+  // 180 kbit/s: the samples alternate between 160 and 200 kbit/s.
+  for (let nowMs = 100; nowMs <= 1500; nowMs += 100) {
+    signals.add(backlog.onChunk(nowMs % 200 === 0 ? 2500 : 2000, true, nowMs));
+  }
+  expect([...signals]).toEqual([null]);
+});
+
+test("a link is contact again soon after a long time below the floor", () => {
+  const backlog = new Backlog(defaultLinkLimits, 0);
+  for (let nowMs = 100; nowMs <= 60_000; nowMs += 100) backlog.onChunk(100, true, nowMs);
+  const signals = [1, 2, 3, 4].map((at) => backlog.onChunk(3125, true, 60_000 + 100 * at));
+  expect(signals.at(-1)).toBe("contact");
+});
+
+test.each([
+  ["is closed if small messages still delay its ping", false, ["keepAlive", "tooSlow"]],
+  ["stays open if its ping follows", true, ["keepAlive"]],
+])("after a large message, a slow link %s", (_, hasPing, expected) => {
+  const backlog = new Backlog(defaultLinkLimits, 0);
+  const signals = new Set();
+  for (let nowMs = 100; nowMs <= 4000; nowMs += 100) {
+    const signal = backlog.onChunk(1250, nowMs <= 2500, nowMs);
+    if (signal !== null) signals.add(signal);
+    if (signal === "keepAlive") backlog.onPongSent(nowMs);
+    if (nowMs >= 2500) backlog.onFrameCompleted();
+    if (nowMs === 2600 && hasPing) backlog.onPing();
+  }
+  expect([...signals]).toEqual(expected);
+});

@@ -88,7 +88,9 @@ function faultyMinority(run: Run, nodes: Nodes, progressMs: number): void {
     for (const victim of minority) faults.injectAny(victim);
     const leader = run.cluster.leader();
     if (leader !== null && round.durationMs !== 0 && run.scenario.setup.streams) {
-      faults.load(leader, random.pick([LOAD_BYTES, LOAD_BYTES, 20_000, 1000]));
+      const valueBytes = random.pick([LOAD_BYTES, "mixed", 20_000, 1000] as const);
+      if (valueBytes === "mixed") faults.loadMixed(leader);
+      else faults.load(leader, valueBytes);
     }
     checkMajorityServes(run, voters.slice(minority.length), faults, round);
     demandService(run, nodes, 0, progressMs);

@@ -12,7 +12,12 @@ import type { SimulatedNode } from "../../../src/simulation/node/node";
 import { MAJORITY_SERVES, OUTAGE_ENDS, READINESS } from "../check-names";
 import { DEFAULT_TIMING } from "../conditions";
 import { checkMajorityServes, checkOutageEnds, checkReadiness } from "../liveness/fault-phases";
-import { LastingFaults, LINK_FLOOR_BYTES_PER_MS, LOAD_BYTES } from "../liveness/lasting-faults";
+import {
+  LastingFaults,
+  LINK_FLOOR_BYTES_PER_MS,
+  LOAD_BYTES,
+  REPLACED_BYTES_PER_MS,
+} from "../liveness/lasting-faults";
 import { healCore, PROGRESS_MS_MAX } from "../liveness/liveness";
 import { type Mutant, replace, rule } from "./mutant";
 import type { Script, Stage } from "./script";
@@ -47,14 +52,21 @@ export const failingVoter = withFaults(3, 5, ({ faults, followers, kit, leader, 
 /** The leader's links fall to half the floor while it takes values of this size. */
 export const slowLeader = (valueBytes: number) =>
   withFaults(3, 1, ({ faults, followers, leader, run }) => {
-    faults.slowLinks(leader, LINK_FLOOR_BYTES_PER_MS / 2);
+    faults.slowLinks(leader, [LINK_FLOOR_BYTES_PER_MS / 2]);
     faults.load(leader, valueBytes);
     checkMajorityServes(run, followers, faults);
   });
 
+/** The leader's links carry 100 and 180 kbit/s while it takes values of mixed sizes. */
+export const unequalLinks = withFaults(3, 1, ({ faults, followers, leader, run }) => {
+  faults.slowLinks(leader, [LINK_FLOOR_BYTES_PER_MS / 2, REPLACED_BYTES_PER_MS]);
+  faults.loadMixed(leader, 2 * LOAD_BYTES);
+  checkMajorityServes(run, followers, faults, { durationMs: 1000 });
+});
+
 /** A former leader still sends a large entry to two nodes when its successor freezes. */
 export const formerLeaderSends = withFaults(5, 1, ({ faults, followers, kit, leader, run }) => {
-  faults.slowLinks(leader, 1.25 * LINK_FLOOR_BYTES_PER_MS, followers.slice(2));
+  faults.slowLinks(leader, [1.25 * LINK_FLOOR_BYTES_PER_MS], followers.slice(2));
   faults.load(leader, 1_000_000, 1_000_000);
   kit.run(1000);
   const [successor = leader, ...healthy] = followers;
