@@ -18,7 +18,9 @@ const PROGRAM = `
   await new Promise((done) => background.startDataSync(done));
   directory.syncDirectory();`;
 
-test.if(hasPrograms({ strace: "strace" }))("each sync makes its system call", async () => {
+const hasStrace = hasPrograms({ strace: "strace" });
+
+test.if(hasStrace)("each sync makes its system call", async () => {
   const parent = realpathSync(mkdtempSync(join(tmpdir(), "balsa-syncs-")));
   const data = join(parent, "data");
   try {
@@ -35,5 +37,34 @@ test.if(hasPrograms({ strace: "strace" }))("each sync makes its system call", as
     expect(exitCode).toBe(0);
   } finally {
     rmSync(parent, { recursive: true, force: true });
+  }
+});
+
+const BACKUP_PROGRAM = `
+  import { BackupDirectory } from "./src/platform/backup-directory";
+  await new BackupDirectory(process.argv[1]).upload("backup", [new Uint8Array(10)]);`;
+
+test.if(hasStrace)("a backup is synced before its rename, and its directory after it", async () => {
+  const folder = realpathSync(mkdtempSync(join(tmpdir(), "balsa-syncs-")));
+  try {
+    const strace = ["strace", "-f", "-y", "-qq", "-e", "trace=write,fsync,/^rename"];
+    const command = [...strace, process.execPath, "-e", BACKUP_PROGRAM, folder];
+    const { exitCode, stderr } = await runProgram(command, { cwd: projectRoot });
+    const calls = stderr
+      .split("\n")
+      .filter((line) => line.includes(folder))
+      .map((line) => {
+        const name = line.match(/write|fsync|rename/)?.[0];
+        return `${name} ${line.includes(`${folder}/backup.`) ? "partial file" : "directory"}`;
+      });
+    expect(calls).toEqual([
+      "write partial file",
+      "fsync partial file",
+      "rename partial file",
+      "fsync directory",
+    ]);
+    expect(exitCode).toBe(0);
+  } finally {
+    rmSync(folder, { recursive: true, force: true });
   }
 });

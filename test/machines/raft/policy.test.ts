@@ -1,5 +1,6 @@
 /** The pure functions that decide when a node campaigns, and which node leads. */
 import { describe, expect, test } from "bun:test";
+import { advanceCatchUp } from "../../../src/machines/raft/membership";
 import { planTransfer, priorityWaitMs } from "../../../src/machines/raft/policy/automatic-transfer";
 import { electionDelay } from "../../../src/machines/raft/policy/election-delay";
 import { orderSuccessors } from "../../../src/machines/raft/policy/successors";
@@ -98,6 +99,15 @@ describe("a healthy leader", () => {
     ["a higher priority on a full disk", { priority: 80, isFull: true }],
   ])("does not transfer for %s", (_, second) => {
     expect(planTransfer(leading(second))).toBeNull();
+  });
+
+  test("restarts the wait of a voter that is late for one round", () => {
+    const planAfterCheck = (match) => {
+      const context = leading({ priority: 80, match });
+      context.leadership.responded = new Set([2, 3]);
+      return planTransfer({ ...context, ...advanceCatchUp(context).context });
+    };
+    expect([planAfterCheck(4), planAfterCheck(3)]).toEqual([{ to: 2, cause: "priority" }, null]);
   });
 
   test("transfers to the best voter whose wait is over", () => {

@@ -18,3 +18,17 @@ test("a thread starts and reads a file while connections hold all descriptors", 
   const { stdout } = await runProgram([...command, "-e", program], { cwd: projectRoot });
   expect(stdout).toBe("balsa\n");
 });
+
+test("calls reuse idle threads, also after an error", async () => {
+  const program = `
+    import { runOnThread } from "./src/platform/outside/threads";
+    let started = 0;
+    globalThis.Worker = class extends Worker {
+      constructor(...args) { super(...args); started++; }
+    };
+    const read = (path) => runOnThread({ task: "read", args: [path] }).catch(() => null);
+    for (let round = 0; round < 3; round++) await Promise.all(["package.json", "absent"].map(read));
+    console.log(started + " threads");`;
+  const { stdout } = await runProgram([process.execPath, "-e", program], { cwd: projectRoot });
+  expect(stdout).toBe("2 threads\n");
+});
