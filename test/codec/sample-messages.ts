@@ -188,6 +188,7 @@ export const messages: readonly PeerMessage[] = [
   { kind: "request", id: 2, timeoutMs: 1, request: { type: "readIndex" } },
   { kind: "request", id: 3, timeoutMs: 1, request: { type: "report" } },
   { kind: "request", id: 4, timeoutMs: 1, request: { type: "stateMarks" } },
+  { kind: "request", id: 5, timeoutMs: 1, request: { type: "stopNotice" } },
   ...answers.map((answer, id) => ({ kind: "answer" as const, id, response: answer })),
 ];
 

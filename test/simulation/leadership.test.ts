@@ -9,6 +9,7 @@ import {
   crashingFavorite,
   hungLeader,
   lastingLeader,
+  preferredPairStops,
   preferredReturns,
   secondAttempt,
   setPriority,
@@ -41,6 +42,8 @@ test.each([
   ["each attempt doubles its wait", crashingFavorite],
   ["ten minutes as the leader reset its wait", lastingLeader],
   ["a stopping voter is skipped, whatever its priority", stoppingSuccessor],
+  ["leadership does not return to a stopping node", preferredPairStops("leader")],
+  ["a leader skips a follower that began to stop first", preferredPairStops("follower")],
   ["a leader whose disk hangs transfers leadership", hungLeader],
 ])("%s", (_, script) => {
   expect(() => playScript(script, "leadership", {})).not.toThrow();

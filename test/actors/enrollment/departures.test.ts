@@ -22,7 +22,7 @@ function cluster(letters: string, overrides = {}) {
   const options = {
     changes: { inFlight: 0, submit: (request) => submitted.push(request) },
     host: { configuration, context, isServing: true, route: "here", step: steps.push.bind(steps) },
-    requests: { send: (to, _, rest) => sent.push({ to, ...rest }) > 0 },
+    requests: { send: (to, request, rest) => sent.push({ to, ...request, ...rest }) > 0 },
     roster: { supportsNames: true },
     view: { isConnected: (id) => /[A-Z]/.test(letters[id - 1]) },
   };
@@ -113,6 +113,20 @@ describe("a stopping node", () => {
     world.announce();
     return { ...world, notified: world.sent.splice(0).map(({ to }) => to) };
   }
+
+  test.each([
+    ["leader", ["stopNotice to 2", "depart to 3"]],
+    ["follower", ["stopNotice to 2"]],
+  ])("that is a %s sends only notices that cannot demote a voter", (role, notices) => {
+    const { departures, host, sent, submitted } = cluster("VVVVv", { isNamed: false });
+    host.isServing = role === "leader";
+    departures.onPeerHello({ nodeId: 2, leaderPriority: 50, readsStopNotice: true });
+    departures.onPeerHello({ nodeId: 3, leaderPriority: 50 });
+    departures.onPeerHello({ nodeId: 4 });
+    departures.sendNotice();
+    expect(sent.map(({ to, type }) => `${type} to ${to}`)).toEqual(notices);
+    expect(submitted).toEqual([]);
+  });
 
   test("does not wait if no change of members could help", () => {
     const unsupported = { roster: { supportsNames: false } };

@@ -81,6 +81,7 @@ const announcing = (transport: Transport, fields: Partial<Hello>): Transport => 
         wallMs: undefined,
         leaderPriority: undefined,
         readsHungDisk: undefined,
+        readsStopNotice: undefined,
         ...fields,
       }),
     }),

@@ -1,4 +1,5 @@
 /** Scripts in which leadership must move to the right node, and bugs in choosing it. */
+import { Departures } from "../../../src/actors/enrollment/departures";
 import { defaultProgressLimits } from "../../../src/actors/health/progress-monitor";
 import {
   beginAutomaticTransfer,
@@ -17,7 +18,7 @@ import {
 } from "../check-names";
 import { DEFAULT_TIMING } from "../conditions";
 import { checkPreferredLeader } from "../liveness/preferred-leader";
-import { type Mutant, rule } from "./mutant";
+import { type Mutant, replace, rule } from "./mutant";
 import type { Script, Stage } from "./script";
 import { stableTerms } from "./stable-terms";
 
@@ -103,6 +104,34 @@ export const stoppingSuccessor = settled((stage, { first, leader, second }) => {
   demandLeader(stage, first, SPARE_MS);
 });
 
+const SIGNALS_APART_MS = 200;
+
+/** Two preferred nodes of five get SIGTERM, one of them the leader. Neither may lead afterwards. */
+export const preferredPairStops = (first: "leader" | "follower"): Script => ({
+  setup: { nodes: 5, streams: true, timing: DEFAULT_TIMING },
+  seedsMax: 1,
+  play(stage) {
+    const { kit, run } = stage;
+    const pair = kit.nodes.slice(0, 2);
+    for (const node of pair) setPriority(stage, node, 80);
+    kit.run(SPARE_MS);
+    const leader = kit.node(1);
+    if (kit.leader() !== leader) kit.transfer(leader).wait();
+    kit.run(SPARE_MS);
+    const termOf = (node: SimulatedNode) => inspect(node)?.context.currentTerm ?? 0;
+    const before = termOf(leader);
+    for (const node of first === "leader" ? pair : pair.toReversed()) {
+      node.process.run(() => void node.running?.actor.handOver());
+      kit.run(SIGNALS_APART_MS);
+    }
+    const successor = kit.leader();
+    const transfers = termOf(successor) - before;
+    // The second node was still a good successor when the leader got the first signal.
+    if (!pair.includes(successor) && transfers === (first === "leader" ? 2 : 1)) return;
+    run.cluster.violate(TRANSFER_COMPLETES, `node ${successor.id} leads after ${transfers} terms`);
+  },
+});
+
 /** The preferred node crashes whenever it leads, so its second wait must be longer. */
 export const crashingFavorite = settled((stage, { leader, second }) => {
   const { kit } = stage;
@@ -140,6 +169,14 @@ export const successorMutants: readonly Mutant[] = [
       beginAutomaticTransfer: rule((context) => beginAutomaticTransfer(belowEquals(context))),
     },
     script: settled(({ kit, run }) => checkPreferredLeader(run, kit.nodes)),
+  },
+  {
+    id: "stop-without-notice",
+    bug: "A stopping node hands over without a notice, so the leadership can return to it.",
+    source: "ours: 0.6.0",
+    caughtBy: [TRANSFER_COMPLETES],
+    patches: (countCall) => [replace(Departures.prototype, "sendNotice", () => countCall)],
+    script: preferredPairStops("leader"),
   },
   {
     id: "priority-wait-stays-short",
