@@ -117,7 +117,7 @@ function unscaledLimitsOf(setup: Setup): Limits {
     compaction: snapshots
       ? { snapshotEntries: snapshots.entries, snapshotIntervalMs: snapshots.intervalMs }
       : simulatedSnapshotSettings,
-    history: isCramped ? shortHistory : defaultHistory,
+    history: setup.history ?? (isCramped ? shortHistory : defaultHistory),
     idempotencyLimits: {
       ...(isForgetful ? smallCacheLimits : IDEMPOTENCY_LIMITS),
       ...(isCramped && { sessions: shortSessions }),

@@ -8,6 +8,8 @@ import type { ConfigurationEntry, LogIndex, SnapshotInfo } from "../../model/typ
 import { indexPlus, isSameSnapshot, logIndex } from "../../model/types";
 import { NO_UPDATE } from "./context";
 import { bytesBetween, compact, emptyLogAfter, termAt } from "./log-shape";
+import { isResponsive } from "./policy/successors";
+import type { Progress } from "./progress";
 import type { On, RaftContext, RaftEffect, RaftUpdate } from "./types";
 
 /**
@@ -42,25 +44,29 @@ function cutThrough(context: RaftContext, baseIndex: LogIndex, snapshot: Snapsho
   };
 }
 
-/** The leader retains this much log for lagging peers, plus a quarter of the snapshot's size. */
+/** The leader retains this much additional log for lagging peers, plus the snapshot's size. */
 export const HELD_BYTES_MAX = 1024 * 1024;
 
 /**
- * Deviation: the leader retains entries that a responsive peer still needs, because a busy cluster
+ * Deviation: the leader retains entries that a connected peer still needs, because a busy cluster
  * would otherwise send it one snapshot after another. Above the limit it compacts anyway, because
- * the snapshot is then cheaper to send.
+ * the snapshot is then cheaper to send. If a link carries twice the rate of the writes, the log
+ * grows by half a snapshot during a transfer, which leaves the other half for loading it.
  */
 function baseIndexFor(context: RaftContext, event: On<"snapshot.published">): LogIndex {
   const { leadership, log } = context;
   const { baseIndex, snapshot } = event;
   if (leadership === null) return baseIndex;
-  const { responded, matchIndex, progress } = leadership;
-  const needed = [...progress.values()]
-    .filter(({ peer, transfer }) => responded.has(peer) || transfer !== null)
-    .map(({ peer, transfer }) => transfer?.snapshot.lastIndex ?? matchIndex.get(peer) ?? 0);
-  const held = logIndex(Math.max(log.baseIndex, Math.min(baseIndex, ...needed)));
-  const bytes = bytesBetween(log, indexPlus(held, 1), log.lastIndex);
-  return bytes <= HELD_BYTES_MAX + snapshot.byteLength / 4 ? held : baseIndex;
+  const bytesMax = HELD_BYTES_MAX + snapshot.byteLength;
+  // On a slow link, several quorum checks can pass between two replies.
+  const isConnected = ({ peer, state, transfer }: Progress): boolean =>
+    state === "replicate" || transfer !== null || isResponsive(leadership, peer);
+  const canRetain = (index: LogIndex): boolean =>
+    index >= log.baseIndex && bytesBetween(log, indexPlus(index, 1), baseIndex) <= bytesMax;
+  const needed = [...leadership.progress.values()]
+    .filter(isConnected)
+    .map(({ matchIndex, transfer }) => transfer?.snapshot.lastIndex ?? matchIndex);
+  return logIndex(Math.min(baseIndex, ...needed.filter(canRetain)));
 }
 
 /** Returns the configuration in effect at `index` and all later ones. */

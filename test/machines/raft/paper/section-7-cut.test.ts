@@ -1,6 +1,6 @@
 /** An extension of Raft §7: how much log a leader retains after a snapshot. */
 import { describe, expect, test } from "bun:test";
-import { HELD_BYTES_MAX } from "../../../../src/machines/raft/snapshots";
+import { cutLog, HELD_BYTES_MAX } from "../../../../src/machines/raft/snapshots";
 import { logIndex, nodeId, type SnapshotInfo } from "../../../../src/model/types";
 import { elect, MachineDriver } from "../../machine-driver";
 import { accepted, cuts, hardState, logOf, rejected, snapshotAt } from "../raft-fixtures";
@@ -46,11 +46,27 @@ describe("log retention for lagging peers", () => {
     expect(node.hear(published(snapshotAt([6, 4]), 5)).effects).toEqual([cuts(4)]);
   });
 
-  test("keeps nothing for a peer beyond the retention limit", () => {
+  test("keeps them for a slow peer that has not replied since two quorum checks", () => {
     const node = leading();
     node.receive(2, accepted({ term: 4, match: 2 }));
-    const bulky = new Uint8Array(HELD_BYTES_MAX + 1);
-    node.hear({ type: "client.proposed", commands: [bulky] });
-    expect(node.hear(published(snapshot, 4)).effects).toEqual([cuts(4)]);
+    node.receive(2, accepted({ term: 4, match: 6 }));
+    node.hear({ type: "client.proposed", commands: [new Uint8Array(1)] });
+    const { leadership } = node.context;
+    const silent = { ...leadership, responded: new Set(), respondedBefore: new Set() };
+    const context = { ...node.context, commitIndex: 7, leadership: silent };
+    expect(cutLog(context, published(snapshotAt([7, 4]), 7)).effects).toEqual([cuts(6)]);
+  });
+
+  test.each([
+    ["keeps as much as the snapshot's size", 2 * HELD_BYTES_MAX, 2],
+    ["keeps nothing for a peer beyond that limit", 25, 7],
+  ])("%s", (_, byteLength, expected) => {
+    const node = leading();
+    node.receive(2, accepted({ term: 4, match: 2 }));
+    node.hear({ type: "client.proposed", commands: [new Uint8Array(2 * HELD_BYTES_MAX)] });
+    node.written(7);
+    node.receive(3, accepted({ term: 4, match: 7 }));
+    const { effects } = node.hear(published(snapshotAt([7, 4], { byteLength }), 7));
+    expect(effects).toEqual([cuts(expected)]);
   });
 });
