@@ -6,11 +6,7 @@ import type { PinnedImage } from "../../model/store-image";
 import type { Revision } from "../../model/types";
 import type { KvReader } from "../../store/kv/kv-reader";
 import type { Identity } from "../../store/ports";
-import {
-  encodePastSnapshot,
-  encodeSnapshot,
-  type SnapshotOrigin,
-} from "../../store/snapshots/snapshot-format";
+import { encodeBackup, type SnapshotOrigin } from "../../store/snapshots/snapshot-format";
 import type { ClusterTime } from "../raft/cluster-time";
 import type { RaftActor } from "../raft/raft.actor";
 import type { Clock } from "../runtime/clock";
@@ -58,8 +54,7 @@ export class BackupSource {
       const stalenessMs = consistency === "stale" ? reader.stalenessMs() : null;
       const finish = (backup: Contents) => done({ ...backup, stalenessMs });
       if (error !== null) done(error);
-      else if (at === null || at === projection.revision) finish(this.#openCurrent());
-      else this.#openPast(at, finish);
+      else this.#openAt(at ?? projection.revision, finish);
     };
     if (consistency === "stale") this.#whenUsable(dueMs, start);
     else
@@ -94,19 +89,12 @@ export class BackupSource {
     else done(timedOut("this node has not received the cluster's data yet", null));
   }
 
-  #openCurrent(): Contents {
-    const view = this.#options.projection.openView();
-    const { lastIndex, revision } = view.head;
-    const chunks = encodeSnapshot(view, this.#origin());
-    return { revision, lastIndex, chunks, release: () => view.release() };
-  }
-
-  #openPast(revision: Revision, done: (backup: Contents) => void): void {
+  #openAt(revision: Revision, done: (backup: Contents) => void): void {
     const { clock, limits, projection } = this.#options;
-    const view = projection.openPastView(revision);
+    const view = projection.openBackupView(revision);
     const origin = this.#origin();
     runInSlices(clock, limits.applySliceUnits, view.computeHead(), (head) => {
-      const chunks = encodePastSnapshot(view, head, origin);
+      const chunks = encodeBackup(view, head, origin);
       done({ revision, lastIndex: head.lastIndex, chunks, release: () => view.release() });
     });
   }

@@ -98,7 +98,8 @@ export class BackupStore {
     this.files.set(name, bytes);
     if (!this.uploads.includes(name)) this.uploads.push(name);
     try {
-      const { revision } = this.load(name);
+      const { historyBytes, revision } = this.load(name);
+      if (historyBytes > 0) throw new Error("it has history");
       if (!name.includes(`-r${revision}-`)) throw new Error(`it has revision ${revision}`);
     } catch (error) {
       this.cluster.violate(BACKUP_RESTORES, `${name}: ${error}`);

@@ -6,6 +6,7 @@ import {
 } from "../../../src/actors/backups/backup-names";
 import { BackupRun } from "../../../src/actors/backups/backup-run";
 import { BACKUP_STALL_MS } from "../../../src/actors/backups/backup-scheduler";
+import { KeyVersions } from "../../../src/store/kv/key-versions";
 import { BACKUP_NOT_REPEATED, BACKUP_UP_TO_DATE, BACKUPS_RETAINED } from "../check-names";
 import { BackupStore } from "../environment/backup-store";
 import { type Mutant, replace } from "./mutant";
@@ -264,6 +265,26 @@ const otherClockIgnored: Mutant = {
   script: besideDrill(86_400_000),
 };
 
+const replacedValuesSummed: Mutant = {
+  id: "replaced-values-summed",
+  bug: "The hash in a backup's header still includes the values that were overwritten.",
+  source: "ours: a backup has no history, so its hash differs from the state's",
+  caughtBy: [BACKUP_UP_TO_DATE],
+  patches: (countCall) => [
+    replace<KeyVersions["currentHash"]>(KeyVersions.prototype, "currentHash", () => () => {
+      countCall();
+      return { a: 0, b: 0 };
+    }),
+  ],
+  script: {
+    seedsMax: 1,
+    play(stage) {
+      const store = startBackups(stage);
+      for (const text of ["first", "second"]) writeAndBackUp(stage, store, text);
+    },
+  },
+};
+
 export const backupMutants: readonly Mutant[] = [
   deletedBeforeUpload,
   uploadNeverTimesOut,
@@ -272,4 +293,5 @@ export const backupMutants: readonly Mutant[] = [
   retainedBySequence,
   otherClustersIgnored,
   otherClockIgnored,
+  replacedValuesSummed,
 ];

@@ -6,7 +6,7 @@ import { KvProjection } from "../../../src/store/kv/kv-projection";
 import { findLeaseKeys } from "../../../src/store/kv/lease-keys";
 import { decideReadOnly } from "../../../src/store/kv/read-only-txn";
 import { findRange } from "../../../src/store/kv/reads";
-import { encodePastSnapshot } from "../../../src/store/snapshots/snapshot-format";
+import { encodeBackup } from "../../../src/store/snapshots/snapshot-format";
 import { loadSnapshot } from "../../../src/store/snapshots/snapshot-loader";
 import { about, collectItems, sourceOf } from "../snapshots/snapshot-rig";
 import { AppliedLog, text } from "./applied-log";
@@ -86,10 +86,16 @@ test.each([
   ["a sorted range", (kv) => findRange(kv.openRead(), { ...ALL, selection: sorted }), 3],
   ["a condition", (kv) => decideReadOnly(kv.openRead(), txn({ compares: [ALL_EXIST] })), 1],
   ["a lease", (kv) => findLeaseKeys(kv.openRead(), { lease: 1, keysMax: COUNT, filter: null }), 1],
-  ["the head of a past state", (kv) => kv.openPastView(1).computeHead(), 1],
+  ["the head of a current backup", (kv) => kv.openBackupView(1).computeHead(), 0],
   ["an image", (kv) => kv.openImage(0), 1],
 ])("reading %s reports its work", (_, workOn, unitsPerKey) => {
   expect(unitsOf(workOn(filled().kv))).toBe(unitsPerKey);
+});
+
+test("the head of a backup at an earlier revision reports its work", () => {
+  const { kv, log } = filled();
+  log.set("later", "value");
+  expect(unitsOf(kv.openBackupView(1).computeHead())).toBe(1);
 });
 
 test("counting at an old revision reports the keys that were deleted since", () => {
@@ -109,9 +115,9 @@ test("a backup of a past state has its keys, except those whose lease has ended"
   log.command(REVOKE);
   for (const key of ["plain", "later"]) log.set(key, "new");
   enableAccounts();
-  const view = kv.openPastView(revision);
+  const view = kv.openBackupView(revision);
   log.command(command("compact", { revision: kv.revision }));
-  const bytes = Buffer.concat([...encodePastSnapshot(view, runToEnd(view.computeHead()), about)]);
+  const bytes = Buffer.concat([...encodeBackup(view, runToEnd(view.computeHead()), about)]);
   const makeProjection = () => new KvProjection();
   const { state } = loadSnapshot({ file: sourceOf(bytes), expected: {}, makeProjection });
   expect(collectItems(state)).toEqual(expected);
