@@ -64,6 +64,7 @@ test.each([0, 4, 5, LEVEL_MAX])(
     expect(backupOf(load(snapshot))).toEqual(backup);
     const state = load(backup);
     expect(collectItems(state)).toEqual(collectItems(load(snapshot)));
+    expect(load(snapshot).historyVersionCount > 0).toBe(level > 0);
     expect([state.historyBytes, state.cachedResultCount]).toEqual([0, 0]);
     expect(state.expiringKeyCount > 0).toBe(level >= 5);
   },
