@@ -94,6 +94,11 @@ const millionKeysRows = (columns: Columns, remark = ""): readonly Row[] => [
   ...rows(["a million keys, restart after a kill"], ["failoverMs"], columns, remark),
   ...rows(["a million keys, restarted"], ["residentMiB"], columns, remark),
 ];
+const fullHistoryRows = (columns: Columns, remark = ""): readonly Row[] => [
+  ...rows(["filling the history, sets", "a full history, sets"], SERVER, columns, remark),
+  ...rows(["a full history"], ["residentMiB", "peakMiB"], columns, remark),
+  ...rows(["a full history, restart after a kill"], ["failoverMs"], columns, remark),
+];
 
 export const TABLES: readonly Table[] = [
   {
@@ -201,6 +206,8 @@ export const REVISION_ROWS = [
   ...quietRows(CONTROL, ", control"),
   ...millionKeysRows(AGAINST_BASE),
   ...millionKeysRows(CONTROL, ", control"),
+  ...fullHistoryRows(AGAINST_BASE),
+  ...fullHistoryRows(CONTROL, ", control"),
 ];
 
 export const headlineRows = ({ headlines, rows }: Table): readonly Row[] =>

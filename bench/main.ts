@@ -16,6 +16,7 @@ import { findObstacle, type Results, type ScenarioName, serializeResults } from 
 import { buildPackage, installPackages, projectRoot, withRevision } from "./revision";
 import { measureCalls, measureCallsAgainst } from "./scenarios/calls";
 import { measureFailover } from "./scenarios/failover";
+import { measureFullHistory } from "./scenarios/full-history";
 import { measureKubernetes } from "./scenarios/kubernetes";
 import { measureMemory } from "./scenarios/memory";
 import { measureMillionKeys } from "./scenarios/million-keys";
@@ -50,6 +51,7 @@ const SCENARIOS: Record<ScenarioName, Scenario> = {
   queue: { measure: measureQueue, needs: ["node", "redis-server"] },
   quiet: comparing(measureQuiet),
   million: comparing(measureMillionKeys),
+  history: comparing(measureFullHistory),
 };
 
 function exitWithError(reason: string): never {

@@ -8,6 +8,7 @@ export const SCENARIO_NAMES = [
   "queue",
   "quiet",
   "million",
+  "history",
 ] as const;
 export type ScenarioName = (typeof SCENARIO_NAMES)[number];
 

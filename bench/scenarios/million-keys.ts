@@ -3,16 +3,13 @@ import { type Contender, type RunningContender, startContender } from "../conten
 import type { Lab } from "../lab";
 import type { Calls } from "../load/callers";
 import { VALUE_BYTES } from "../load/values";
-import { readCpuSeconds, readMemoryMiB } from "../peers/usage";
 import { rotated } from "../rounds";
+import { measureRestarts, recordMemory, settle } from "./single-node";
 
 const KEYS = 1_000_000;
 const QUICK_KEYS = 9_000;
 const READ_INTERVAL_MS = 20;
 const READ_MS_MAX = 60_000;
-/** A node has settled if it uses less than a tenth of a core for this long. */
-const SETTLE_MS = 3_000;
-const SETTLE_CHECKS_MAX = 20;
 const LOAD = "a million keys";
 
 /** Reads a key now and then until `work` is done, and returns the longest read. */
@@ -27,15 +24,6 @@ async function longestReadMs({ peer }: RunningContender, work: Promise<object>):
   return longestMs;
 }
 
-/** Waits for snapshots and garbage collection, which would slow down the next system. */
-async function settle(lab: Lab, { peer }: RunningContender): Promise<void> {
-  for (let checks = 0; checks < SETTLE_CHECKS_MAX && !lab.isQuick; checks++) {
-    const before = readCpuSeconds(peer.pids);
-    await Bun.sleep(SETTLE_MS);
-    if ((readCpuSeconds(peer.pids) - before) * 1_000 < SETTLE_MS / 10) return;
-  }
-}
-
 /** Adds one round's part of the keys, and returns the longest read meanwhile. */
 async function loadPart(lab: Lab, system: RunningContender, round: number): Promise<number> {
   const keys = lab.isQuick ? QUICK_KEYS : KEYS;
@@ -48,23 +36,6 @@ async function loadPart(lab: Lab, system: RunningContender, round: number): Prom
   lab.record(`${LOAD}, sets`, system.name, round, metrics);
   await settle(lab, system);
   return readMsMax;
-}
-
-function recordMemory(lab: Lab, { name, peer }: RunningContender, load: string, round: number) {
-  for (const pid of peer.pids) {
-    const [residentMiB, peakMiB] = [readMemoryMiB(pid, "VmRSS"), readMemoryMiB(pid, "VmHWM")];
-    lab.record(load, name, round, { residentMiB, peakMiB });
-  }
-}
-
-async function restart(lab: Lab, system: RunningContender, round: number): Promise<void> {
-  const load = `${LOAD}, restart after a kill`;
-  await system.peer.stop();
-  const startMs = performance.now();
-  await system.peer.start();
-  lab.record(load, system.name, round, { failoverMs: performance.now() - startMs });
-  await settle(lab, system);
-  recordMemory(lab, system, `${LOAD}, restarted`, round);
 }
 
 export async function measureMillionKeys(
@@ -87,7 +58,5 @@ export async function measureMillionKeys(
     lab.record(LOAD, system.name, 0, { readMsMax: Math.max(...readsMs) });
     recordMemory(lab, system, `${LOAD}, loaded`, 0);
   }
-  for (let round = 0; round < lab.rounds; round++) {
-    for (const system of rotated(systems, round)) await restart(lab, system, round);
-  }
+  await measureRestarts(lab, systems, LOAD);
 }
