@@ -19,6 +19,8 @@ export interface NodeStatus {
   readonly installing: SnapshotProgress | null;
   /** Present only while the node is reachable and reports that its disk hangs. */
   readonly diskHung?: true;
+  /** Present only while it replays its log. */
+  readonly replaying?: true;
   readonly lastContactMs: number | null;
   readonly version: string | null;
   /** Absent if the node has never connected. */

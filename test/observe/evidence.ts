@@ -35,6 +35,7 @@ export function leading(matches: readonly [number, number], change: Partial<Raft
     waitingReads: [],
     responded: new Set<never>(),
     respondedBefore: new Set<never>(),
+    replaying: new Set<never>(),
     transferTo: nodeId(3),
     hasSentTimeoutNow: false,
     graceChecks: 0,

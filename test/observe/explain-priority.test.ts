@@ -3,6 +3,7 @@ import { expect, test } from "bun:test";
 import { DISK_HUNG } from "../../src/actors/runtime/phrases";
 import { explain } from "../../src/observe/why/why";
 import { DEFAULT_TIMING } from "../checker/conditions";
+import { bootReplaying } from "../checker/environment/slow-apply";
 import { setPriority } from "../checker/mutants/successors";
 import { evidence, leading } from "./evidence";
 import { WatchedCluster } from "./watched-cluster";
@@ -35,11 +36,15 @@ test("explains when leadership moves to a preferred voter, and why it does not",
   sim.kill(preferred);
   sim.run(3000);
   expect(says()).toEndWith(`node ${preferred.id} is preferred, but is not connected`);
+  bootReplaying(sim.cluster, preferred);
+  sim.run(1000);
+  expect(says()).toEndWith("is preferred, but is still replaying its log");
 });
 
 test.each([
   [{ to: 3, cause: "priority", checks: 0 }, "because that node has a higher priority"],
   [{ to: 3, cause: "disk_hung", checks: 1 }, "because its disk hangs"],
+  [{ to: 3, cause: "replaying", checks: 0 }, "because it is still replaying its log"],
   [{ to: 3, cause: "requested", checks: 0 }, "on request"],
 ])("names the cause of a transfer after %j", (lastTransfer, cause) => {
   const state = "leader.transferring";

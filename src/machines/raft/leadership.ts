@@ -50,6 +50,7 @@ export function becomeLeader(context: RaftContext): RaftUpdate {
         hasSentTimeoutNow: false,
         graceChecks: FIRST_REPLY_CHECKS_MAX - 1,
         catchUp: new Map(),
+        replaying: new Set(),
       },
     },
     effects: [...effects, { type: "becomeLeader", term: context.currentTerm, firstIndex }],

@@ -30,6 +30,7 @@ function describeWait(context: RaftContext, id: NodeId): string {
   if (leadership === null) return ", and the leader reports when it takes over";
   if (!peers.has(id)) return ", but is not connected";
   if (fullDisks.has(id)) return ", but its disk is full";
+  if (leadership.replaying.has(id)) return ", but is still replaying its log";
   const waitMs = priorityWaitMs(context, id);
   const attempts = priorityAttempts.get(id) ?? 0;
   const doubled = `${formatCount(attempts, "attempt has", "attempts have")} doubled its wait`;

@@ -39,6 +39,7 @@ function viewing(node = follower()) {
   const { identity, projection } = node.running;
   const links: LinkStatus[] = [];
   const view = new ClusterView({
+    lag: { isReplaying: false },
     ...parts,
     transport: { links: () => links },
     identity: { ...identity, configured: "own:9080" },

@@ -82,6 +82,7 @@ const announcing = (transport: Transport, fields: Partial<Hello>): Transport => 
         leaderPriority: undefined,
         readsHungDisk: undefined,
         readsStopNotice: undefined,
+        readsReplaying: undefined,
         ...fields,
       }),
     }),

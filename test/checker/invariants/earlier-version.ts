@@ -80,6 +80,14 @@ function level6PartOfCommand(command: Command): string | null {
   return isNew ? "a later transaction" : null;
 }
 
+/** No level covers this field, so both versions reject it. */
+const reportsReplay = (sent: PeerMessage): boolean =>
+  sent.kind === "raft"
+    ? "isReplaying" in sent.message
+    : sent.kind === "answer" &&
+      sent.response.type === "report" &&
+      sent.response.report.isReplaying !== undefined;
+
 function raisesAbove(entry: LogEntry, level: number): boolean {
   const command = entry.kind === "command" ? decodeEntryCommand(entry) : null;
   return command?.op === "raiseLevel" && command.level > level;
@@ -108,7 +116,8 @@ export const earlierVersion: Invariant = {
       },
       onSent(sender, { decoded, to }) {
         if (!earlier.runsOn({ id: to }) || leftBehind.has(to)) return;
-        const foreign = (earlier.level === 0 ? foreignPartOf : level6PartOf)(decoded);
+        const partOf = earlier.level === 0 ? foreignPartOf : level6PartOf;
+        const foreign = reportsReplay(decoded) ? "a replay" : partOf(decoded);
         if (foreign === null) return;
         violate(`node ${sender.id} sends ${foreign} to node ${to}, which is not upgraded yet`);
       },

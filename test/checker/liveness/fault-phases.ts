@@ -20,14 +20,14 @@ type Nodes = readonly SimulatedNode[];
 /** A stall or a hung disk is noticed after 6 s, by a check that runs every 500 ms. */
 const STALL_MS_MAX = 6000 + 2 * 500;
 /** In election timeouts: the lease and a first timeout take 3, and two split votes 2 and 4. */
-const ELECTION_TIMEOUTS_MAX = 9;
+export const ELECTION_TIMEOUTS_MAX = 9;
 /** In election timeouts: a timeout is drawn from [1, 2), and the back-off multiplies it by 8. */
 const BACKED_OFF_TIMEOUTS_MAX = 16;
 /** A dead link is noticed after 3 s, and dialed again within 1 s. */
-const RECONNECT_MS_MAX = 4000;
+export const RECONNECT_MS_MAX = 4000;
 
 /** The time that slow hardware adds to a bound. */
-const slowMs = (run: Run): number => recoveryDelayMs(run.scenario.setup) + catchUpMs(run);
+export const slowMs = (run: Run): number => recoveryDelayMs(run.scenario.setup) + catchUpMs(run);
 
 /**
  * How long a faulty minority may block a healthy majority. At worst, a faulty leader keeps contact

@@ -24,7 +24,7 @@ import { stableTerms } from "./stable-terms";
 
 /** The time for a node to connect and catch up, for a late check, and for the election. */
 const SPARE_TIMEOUTS = 6;
-const SPARE_MS = SPARE_TIMEOUTS * DEFAULT_TIMING.electionTimeoutMs;
+export const SPARE_MS = SPARE_TIMEOUTS * DEFAULT_TIMING.electionTimeoutMs;
 
 interface Cast {
   readonly leader: SimulatedNode;
@@ -33,7 +33,7 @@ interface Cast {
 }
 
 /** Plays in a settled cluster of three. */
-const settled = (
+export const settled = (
   play: (stage: Stage, cast: Cast) => void,
   timing: NonNullable<NonNullable<Script["setup"]>["timing"]> = DEFAULT_TIMING,
 ): Script => ({

@@ -51,7 +51,7 @@ test("a vote counts as slow once an election no longer fits into 8 timeouts", ()
 });
 
 /** Node 1 leads with the default priority. By default, its peers have kept up for 100 rounds. */
-function leading(second = {}, third = {}, own = {}) {
+function leading(second = {}, third = {}, { isReplaying = false, ...own } = {}) {
   const node = start();
   for (const peer of [2, 3]) node.meet(peer, { last: [3, 3] });
   elect(node);
@@ -65,6 +65,7 @@ function leading(second = {}, third = {}, own = {}) {
     leadership: {
       ...node.context.leadership,
       matchIndex: byId(({ match }) => match),
+      replaying: new Set([...idsOf((peer) => peer.isReplaying), ...(isReplaying ? [1] : [])]),
       respondedBefore: idsOf(({ isSilent }) => !isSilent),
       catchUp: byId(({ rounds = 100 }) => ({ target: 4, checks: 0, roundsKeptUp: rounds })),
     },
@@ -79,12 +80,18 @@ describe("the order of successors", () => {
     ["free space before having caught up", { isFull: true }, LAGS],
     ["having caught up before priority", { ...LAGS, priority: 90 }, {}],
     ["recent replies before priority", { isSilent: true, priority: 90 }, {}],
+    ["having caught up before the end of a replay", LAGS, { isReplaying: true }],
+    ["the end of a replay before priority", { isReplaying: true, priority: 90 }, {}],
     ["priority before the length of the log", {}, { match: 3, priority: 51 }],
     ["an earlier release at the default priority", { priority: 49 }, { priority: undefined }],
     ["the longer log among equals", { match: 3 }, {}],
   ])("puts %s", (_, second, third) => {
     expect(orderSuccessors(leading(second, third))).toEqual([3, 2]);
     expect(orderSuccessors(leading(third, second))).toEqual([2, 3]);
+  });
+
+  test("keeps voters that are replaying, so that a stopping leader has a successor", () => {
+    expect(orderSuccessors(leading({ isReplaying: true }, { isReplaying: true }))).toEqual([2, 3]);
   });
 
   test("omits a voter that is about to stop", () => {
@@ -97,6 +104,7 @@ describe("a healthy leader", () => {
     ["equal priorities", { priority: 50 }],
     ["a higher priority before the wait is over", { priority: 80, rounds: 19 }],
     ["a higher priority on a full disk", { priority: 80, isFull: true }],
+    ["a higher priority that is replaying", { priority: 80, isReplaying: true }],
   ])("does not transfer for %s", (_, second) => {
     expect(planTransfer(leading(second))).toBeNull();
   });
@@ -124,6 +132,29 @@ describe("a healthy leader", () => {
     const waitMs = (count) =>
       priorityWaitMs({ timing, priorityAttempts: new Map([[2, count]]) }, 2);
     expect([0, 1, 2, 2000].map((count) => waitMs(count) / 1000)).toEqual(seconds);
+  });
+});
+
+describe("a leader that is replaying", () => {
+  const plan = (third, own = {}) =>
+    planTransfer(leading({ isReplaying: true }, third, { isReplaying: true, ...own }));
+
+  test("transfers to a ready voter of any priority, without a wait", () => {
+    expect(plan({ priority: 1, rounds: 0 })).toEqual({ to: 3, cause: "replaying" });
+  });
+
+  test.each([
+    ["is replaying too", { isReplaying: true }],
+    ["would return the leadership because its disk is full", { isFull: true }],
+    ["lacks entries", LAGS],
+    ["is silent", { isSilent: true }],
+    ["is about to stop", { isStopping: true }],
+  ])("stays if the last voter %s", (_, third) => {
+    expect(plan(third)).toBeNull();
+  });
+
+  test("still leaves a hung disk if all voters are replaying", () => {
+    expect(plan({ isReplaying: true }, { isDiskHung: true })?.cause).toBe("disk_hung");
   });
 });
 

@@ -1,6 +1,7 @@
 /** Tests of `status`, `log`, `members`, `transfer` and `snapshot`. */
 import { describe, expect, test } from "bun:test";
 import { compacted } from "../../../src/model/errors";
+import { bootReplaying } from "../../checker/environment/slow-apply";
 import { inspect } from "../../support/inspect";
 import { TestCli } from "./command-line";
 
@@ -274,6 +275,24 @@ test("transfer notes that leadership may return to a voter with a higher priorit
     "node 3 leads\nLeadership may return to node 2, which has a higher priority.\n",
   );
   expect((await cli.run(["transfer", "2"])).out).toBe("node 2 leads\n");
+});
+
+test("transfer to a node that is replaying explains why leadership moves on", async () => {
+  const cli = new TestCli({ nodes: 3 });
+  const { cluster } = cli.node;
+  const restarted = cluster.node(3);
+  await cli.run(["set", "key", "value"]);
+  cluster.act(() => restarted.kill());
+  const replay = bootReplaying(cluster, restarted);
+  cluster.run(1000);
+  expect((await cli.run(["status"])).out).toMatch(/ 3 +Follower \(replaying\)/);
+  expect((await cli.run(["transfer", "3"])).out).toBe(
+    "node 3 leads\nIt is still replaying its log, so leadership moves on to a ready voter.\n",
+  );
+  expect(cluster.runUntil(() => ![null, restarted].includes(cluster.leader()), 2000)).toBe(true);
+  cluster.act(() => replay.end());
+  cluster.run(1000);
+  expect((await cli.run(["transfer", "3"])).out).toBe("node 3 leads\n");
 });
 
 test("transfer prints the name of a leader that was given by ID", async () => {

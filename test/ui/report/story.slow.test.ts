@@ -3,6 +3,7 @@ import { expect, test } from "bun:test";
 import type { LoadAnswer } from "../../../src/client/index";
 import { FLAP_BURST } from "../../../src/observe/flap-damper";
 import { type Story, writeStory } from "../../../src/ui/report/story/story";
+import { bootReplaying } from "../../checker/environment/slow-apply";
 import { setPriority } from "../../checker/mutants/successors";
 import { RecordedCluster } from "./recorded-cluster";
 import { expectOutageInBounds } from "./story-checker";
@@ -339,6 +340,21 @@ test("attributes a transfer to the hung disk of the leader", () => {
   cluster.write(10_000);
   const { incidents } = writeStory(cluster.collect());
   expect(incidents.map(({ text }) => text).join()).toContain("whose disk hung, transferred");
+});
+
+test("attributes a transfer to the replay of the leader", () => {
+  const cluster = new RecordedCluster();
+  const { sim } = cluster;
+  const [restarted] = sim.others(sim.leader());
+  cluster.write(1_000);
+  sim.kill(restarted);
+  bootReplaying(sim.cluster, restarted);
+  cluster.write(1_000);
+  sim.transfer(restarted).wait();
+  sim.run(3_000);
+  cluster.write(1_000);
+  const { incidents } = writeStory(cluster.collect());
+  expect(incidents.map(({ text }) => text).join()).toContain("replaying its log, transferred");
 });
 
 test("names a replaced disk, and calls nodes by their names", () => {

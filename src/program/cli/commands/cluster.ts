@@ -43,18 +43,21 @@ export function addClusterCommands(program: CommandUnknownOpts, run: Run): void 
   addUpgrade(program, run);
 }
 
-/** Names the new leader, and adds a note if a voter has a higher priority. */
+/** Names the new leader, and adds a note if it may not stay the leader. */
 async function describeLeader({ client, signal }: Context, leaderId: number): Promise<string> {
   const { nodes } = await client.status({ signal }).catch((error: unknown) => {
     if (!isClientError(error)) throw error;
     // The transfer has succeeded, so the command must not fail.
     return { nodes: [] };
   });
-  const priority = nodes.find(({ id }) => id === leaderId)?.leader_priority ?? Infinity;
+  const leader = nodes.find(({ id }) => id === leaderId);
+  const priority = leader?.leader_priority ?? Infinity;
   const [best] = nodes
     .filter(({ leader_priority = 0, voter }) => voter && leader_priority > priority)
     .sort((a, b) => (b.leader_priority ?? 0) - (a.leader_priority ?? 0));
   const leads = `node ${nodeLabel(nodes, leaderId)} leads\n`;
+  if (leader?.replaying)
+    return `${leads}It is still replaying its log, so leadership moves on to a ready voter.\n`;
   if (best === undefined) return leads;
   const node = nodeLabel(nodes, best.id);
   return `${leads}Leadership may return to node ${node}, which has a higher priority.\n`;
