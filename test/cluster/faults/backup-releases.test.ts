@@ -1,0 +1,70 @@
+/** The last release restores a backup that this version has written. */
+import { expect, test } from "bun:test";
+import { readFileSync, rmSync } from "node:fs";
+import { join } from "node:path";
+import { createClient } from "../../../src/client";
+import { RELEASES } from "../../released/releases";
+import { type Cluster, withCluster } from "../harness/cluster";
+import { balsa } from "../harness/command";
+import { checkOutVersion, hasVersion } from "../harness/earlier-version";
+
+const LAST_RELEASE = RELEASES.at(-1) ?? RELEASES[0];
+const TTL_MS = 3_600_000;
+
+const createClientFor = (cluster: Cluster) =>
+  createClient({ endpoints: [`127.0.0.1:${cluster.node(1).apiPort}`] });
+
+/** Writes one of each kind of state. Only the history keeps the value `obsolete`. */
+async function fill(cluster: Cluster): Promise<string> {
+  const client = createClientFor(cluster);
+  const { lease } = await client.leases.grant(TTL_MS);
+  await client.set("k/leased", 1, { lease });
+  await client.set("k/timed", 2, { ttlMs: TTL_MS });
+  await client.set("k/overwritten", "obsolete");
+  await client.set("k/overwritten", 3);
+  await client.set("k/deleted", "obsolete");
+  await client.delete("k/deleted");
+  for (const command of [
+    "role set reader --read k/",
+    "add worker --write w/",
+    "grant-role worker reader",
+  ]) {
+    expect((await balsa(cluster.nodes, ["auth", ...command.split(" ")])).code).toBe(0);
+  }
+  return lease;
+}
+
+/** Reads the state, with each remaining TTL reduced to whether it exists. */
+async function readState(cluster: Cluster, lease: string) {
+  const client = createClientFor(cluster);
+  const items = await Array.fromAsync(client.list({ prefix: "k/" }));
+  const { keys, ttl_ms } = await client.leases.get(lease);
+  const get = async (path: string): Promise<unknown> =>
+    (await fetch(`http://127.0.0.1:${cluster.node(1).apiPort}${path}`)).json();
+  return {
+    items: items.map(({ expires_in_ms, ...item }) => ({ ...item, hasTtl: !!expires_in_ms })),
+    lease: { keys, ttl_ms },
+    accounts: await get("/v1/auth/accounts"),
+    roles: await get("/v1/auth/roles"),
+  };
+}
+
+test.skipIf(!hasVersion(LAST_RELEASE))(`${LAST_RELEASE} restores a backup without history`, () =>
+  withCluster({ size: 1 }, async (cluster) => {
+    const lease = await fill(cluster);
+    const expected = await readState(cluster, lease);
+    expect(expected.items.map(({ hasTtl }) => hasTtl)).toEqual([false, false, true]);
+    expect(JSON.stringify(expected.accounts)).toContain("reader");
+    const file = join(cluster.folder, "new.backup");
+    expect((await balsa(cluster.nodes, ["backup", file])).code).toBe(0);
+    const text = readFileSync(file, "latin1");
+    expect(text).toContain("k/overwritten");
+    expect(text).not.toContain("obsolete");
+
+    const version = checkOutVersion(LAST_RELEASE);
+    using _ = { [Symbol.dispose]: () => rmSync(version, { recursive: true }) };
+    await withCluster({ size: 1, version, flags: ["--restore", file] }, async (restored) => {
+      expect(await readState(restored, lease)).toEqual(expected);
+    });
+  }),
+);
