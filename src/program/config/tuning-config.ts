@@ -47,7 +47,7 @@ export const TUNING_FLAGS: readonly Flag[] = [
     "snapshot-entries",
     "100000",
     "take a snapshot after this many applied entries",
-    "Nodes stagger their snapshots, and use a higher number when there are many keys or old versions.",
+    "Nodes stagger their snapshots, and use a higher number for many keys or old versions.",
   ),
   flag(
     "history-bytes",
