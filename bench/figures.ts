@@ -158,6 +158,13 @@ export const TABLES: readonly Table[] = [
     headlines: MILLION_KEYS_HEADLINES,
   },
   {
+    id: "history",
+    title: "Sustained writes on one node",
+    rows: fullHistoryRows(ON_ETCD),
+    featured: ["a full history, sets: per second"],
+    headlines: ["a full history, sets: per second"],
+  },
+  {
     id: "kubernetes",
     title: "Kubernetes",
     rows: rows(

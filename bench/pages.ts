@@ -45,7 +45,11 @@ export function withParts(page: string, parts: Readonly<Record<string, string>>)
 
 /** Returns the path and the new text of each page that shows results. */
 export async function renderPages(results: Results): Promise<ReadonlyMap<string, string>> {
-  const tables = TABLES.map(({ id, rows }) => [id, formatTable(results.samples, rows)]);
+  const tables = TABLES.map(({ id, rows }) => [
+    id,
+    formatTable(results.samples, rows) ||
+      `The published run lacks this scenario. \`npm run bench -- --only ${id}\` measures it.`,
+  ]);
   const partsByPage = {
     "README.md": { headlines: caution(results) + formatHeadlines(results.samples, featuredRows) },
     "bench/README.md": { run: describeRun(results), ...Object.fromEntries(tables) },
