@@ -15,14 +15,21 @@ export interface Contender {
   readonly client: (urls: readonly string[], isBatched: boolean) => ClientChoice;
 }
 
+/** A checkout of Balsa. */
+export interface Commit extends Contender {
+  readonly name: "balsa" | "base" | "control";
+  readonly root: string;
+}
+
 /** A running contender, with a client program that is connected to it. */
 export interface RunningContender extends System {
   readonly peer: Cluster;
   readonly program: ClientProgram<"callers-program">;
 }
 
-const balsaAt = (name: SystemName, root: string): Contender => ({
+const balsaAt = (name: Commit["name"], root: string): Commit => ({
   name,
+  root,
   create: (folder, nodes) => balsaCluster(folder, { nodes, root }),
   client: (urls) => ({ library: "balsa", root, urls }),
 });
@@ -40,7 +47,7 @@ export const BALSA_AND_ETCD: readonly Contender[] = [
  * This tree and the checkout in `baseRoot`, each with its own client and server. A second copy of
  * the base shows how much identical systems differ.
  */
-export const commitsAgainst = (baseRoot: string): readonly Contender[] => [
+export const commitsAgainst = (baseRoot: string): readonly Commit[] => [
   balsaAt("balsa", projectRoot),
   balsaAt("base", baseRoot),
   balsaAt("control", baseRoot),

@@ -203,12 +203,18 @@ export const TABLES: readonly Table[] = [
 
 const AGAINST_BASE: Columns = { Balsa: "balsa", base: "base" };
 const CONTROL: Columns = { Balsa: "control", base: "base" };
+const GATHERED_AGAINST_BASE: Columns = { Balsa: "gathered on balsa", base: "gathered on base" };
+const GATHERED_CONTROL: Columns = { Balsa: "gathered on control", base: "gathered on base" };
 /** The rows of `--against`. */
 export const REVISION_ROWS = [
   ...usualRows(AGAINST_BASE),
   ...arrivalRows(AGAINST_BASE),
   ...rows([...SINGLE, ...CONCURRENT], ["perSecond"], CONTROL, ", control"),
   ...rows(ARRIVALS, ["p50Ms"], CONTROL, ", control"),
+  ...rows(CONCURRENT, SERVER, GATHERED_AGAINST_BASE, ", etcd3 batched by hand"),
+  ...rows(CONCURRENT, SERVER, GATHERED_CONTROL, ", etcd3 batched by hand, control"),
+  ...rows(WORKERS, SERVER, AGAINST_BASE, ", jobs"),
+  ...rows(WORKERS, SERVER, CONTROL, ", jobs, control"),
   ...quietRows(AGAINST_BASE),
   ...quietRows(CONTROL, ", control"),
   ...millionKeysRows(AGAINST_BASE),

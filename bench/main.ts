@@ -4,7 +4,7 @@
  */
 import { existsSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { BALSA_AND_ETCD, type Contender, commitsAgainst } from "./contenders";
+import { BALSA_AND_ETCD, type Commit, type Contender, commitsAgainst } from "./contenders";
 import { REVISION_ROWS } from "./figures";
 import { type BenchFlags, readFlags, USAGE } from "./flags";
 import { Lab } from "./lab";
@@ -20,7 +20,7 @@ import { measureFullHistory } from "./scenarios/full-history";
 import { measureKubernetes } from "./scenarios/kubernetes";
 import { measureMemory } from "./scenarios/memory";
 import { measureMillionKeys } from "./scenarios/million-keys";
-import { measureQueue } from "./scenarios/queue";
+import { measureQueue, measureQueueAgainst } from "./scenarios/queue";
 import { measureQuiet } from "./scenarios/quiet";
 import { formatTable } from "./tables";
 
@@ -30,10 +30,12 @@ interface Scenario {
   readonly measure: Measure;
   readonly needs: readonly Program[];
   /** Present if the scenario can compare commits of Balsa. */
-  readonly against?: (lab: Lab, commits: readonly Contender[]) => Promise<void>;
+  readonly against?: (lab: Lab, commits: readonly Commit[]) => Promise<void>;
 }
 
-const comparing = (against: NonNullable<Scenario["against"]>): Scenario => ({
+const comparing = (
+  against: (lab: Lab, contenders: readonly Contender[]) => Promise<void>,
+): Scenario => ({
   measure: (lab) => against(lab, BALSA_AND_ETCD),
   needs: ["node", "etcd"],
   against,
@@ -48,7 +50,7 @@ const SCENARIOS: Record<ScenarioName, Scenario> = {
   kubernetes: { measure: measureKubernetes, needs: ["etcd", "kube-apiserver"] },
   memory: { measure: measureMemory, needs: ["node", "etcd", "redis-server"] },
   failover: { measure: measureFailover, needs: ["etcd"] },
-  queue: { measure: measureQueue, needs: ["node", "redis-server"] },
+  queue: { measure: measureQueue, against: measureQueueAgainst, needs: ["node", "redis-server"] },
   quiet: comparing(measureQuiet),
   million: comparing(measureMillionKeys),
   history: comparing(measureFullHistory),

@@ -22,6 +22,8 @@ export type SystemName =
   | "redis"
   | "etcd3 on balsa"
   | "gathered on balsa"
+  | "gathered on base"
+  | "gathered on control"
   | "gathered on etcd"
   | "etcd at its leader"
   | "base"

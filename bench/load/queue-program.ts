@@ -12,8 +12,12 @@ export interface QueueLoad {
 
 interface JobQueue {
   add(values: readonly { text: string }[]): Promise<unknown>;
-  /** Starts a worker with an empty handler. */
-  work(concurrency: number, onCompleted: () => void): Promise<{ close(): Promise<unknown> }>;
+  /** Starts a worker with an empty handler. Each index keeps its client from round to round. */
+  work(
+    index: number,
+    concurrency: number,
+    onCompleted: () => void,
+  ): Promise<{ close(): Promise<unknown> }>;
 }
 
 const NAME = "bench";
@@ -24,13 +28,23 @@ function countError(error: unknown): void {
   if (++errors === 1) console.error(error);
 }
 
+/** Returns a function that creates one client for each index, on first use. */
+function clientPool<Client>(create: () => Client): (index: number) => Client {
+  const clients: Client[] = [];
+  return (index) => {
+    clients[index] ??= create();
+    return clients[index];
+  };
+}
+
 async function connectBalsa(root: string, urls: readonly string[]): Promise<JobQueue> {
   const createClient = await loadBalsa(root, urls);
   const queue = createClient().queue(NAME);
+  const clientAt = clientPool(createClient);
   return {
     add: (values) => Promise.all(values.map((value) => queue.add(value))),
-    work: (concurrency, onCompleted) =>
-      createClient()
+    work: (index, concurrency, onCompleted) =>
+      clientAt(index)
         .queue(NAME)
         .work(async () => {}, {
           concurrency,
@@ -44,15 +58,18 @@ async function connectBalsa(root: string, urls: readonly string[]): Promise<JobQ
 
 async function connectBullMq(url: string): Promise<JobQueue> {
   const { Queue, Worker } = await import("bullmq");
+  const { Redis } = await import("ioredis");
   const { hostname, port } = new URL(url);
   const connection = { host: hostname, port: Number(port) };
   const queue = new Queue(NAME, { connection });
+  // BullMQ requires this option of a worker's client.
+  const clientAt = clientPool(() => new Redis({ ...connection, maxRetriesPerRequest: null }));
   // Balsa deletes completed jobs too.
   const opts = { removeOnComplete: true };
   return {
     add: (values) => queue.addBulk(values.map((data) => ({ name: "job", data, opts }))),
-    async work(concurrency, onCompleted) {
-      const worker = new Worker(NAME, async () => {}, { connection, concurrency });
+    async work(index, concurrency, onCompleted) {
+      const worker = new Worker(NAME, async () => {}, { connection: clientAt(index), concurrency });
       worker.on("completed", onCompleted).on("error", countError);
       await worker.waitUntilReady();
       return worker;
@@ -73,7 +90,7 @@ async function runLoad(queue: JobQueue, load: QueueLoad): Promise<LoadReport> {
     if (--left === 0) drained.resolve();
   };
   const workers = await Promise.all(
-    Array.from({ length: load.workers }, () => queue.work(concurrency, onCompleted)),
+    Array.from({ length: load.workers }, (_, at) => queue.work(at, concurrency, onCompleted)),
   );
   // The measurement excludes the workers' start, and the jobs that completed during it.
   const [operations, stop] = [left, startStopwatch()];

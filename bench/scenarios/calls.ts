@@ -1,5 +1,5 @@
 /** Sets and gets through client libraries. Three tables share these clusters and their warm-up. */
-import { type Contender, startContender } from "../contenders";
+import type { Commit } from "../contenders";
 import type { Lab, System } from "../lab";
 import type { Calls, ClosedLoop, OpenLoop } from "../load/callers";
 import type { ClientProgram } from "../load/client-program";
@@ -27,7 +27,13 @@ const LARGE_SETS: Calls = { call: "set", keys: 1_000, valueBytes: 10 * 1024 };
 
 const USUAL: readonly SystemName[] = ["balsa", "base", "control", "etcd", "redis"];
 const UNBATCHED: readonly SystemName[] = [...USUAL, "etcd3 on balsa"];
-const ALL: readonly SystemName[] = [...UNBATCHED, "gathered on balsa", "gathered on etcd"];
+const GATHERED: readonly SystemName[] = [
+  "gathered on balsa",
+  "gathered on base",
+  "gathered on control",
+  "gathered on etcd",
+];
+const ALL: readonly SystemName[] = [...UNBATCHED, ...GATHERED];
 
 const SINGLE: readonly SystemName[] = [...UNBATCHED, "etcd at its leader"];
 
@@ -57,17 +63,26 @@ const PHASES = [
   { loads: LARGE_VALUES, seconds: 1 },
 ];
 
-/** The JIT compiler is busy for a node's first 20,000 batched calls, however long they take. */
-const WARM_UP_CALLS = 30_000;
-/** The other clients would need too long for that many calls. */
-const FAST: readonly SystemName[] = [
-  "balsa",
-  "base",
-  "control",
-  "redis",
-  "gathered on balsa",
-  "gathered on etcd",
-];
+/**
+ * Most of a node's code runs once for each request, however many calls it carries, so the JIT
+ * compiler's progress depends on requests. Small batches make many of them in little time.
+ */
+const WARM_UP_REQUESTS = 2_000;
+const WARM_UP_CALLERS = 16;
+/** The clients that send a request for each call. The others batch or pipeline concurrent calls. */
+const ETCD3: readonly SystemName[] = ["etcd", "etcd at its leader", "etcd3 on balsa"];
+
+/** Also creates the keys, which is all that a quick run does. */
+async function warmUp(lab: Lab, callers: readonly Caller[]): Promise<void> {
+  for (const calls of lab.isQuick ? [SETS] : [SETS, GETS]) {
+    for (const caller of callers) {
+      const callsPerRequest = ETCD3.includes(caller.name) ? 1 : WARM_UP_CALLERS;
+      const requests = lab.isQuick ? SETS.keys / WARM_UP_CALLERS : WARM_UP_REQUESTS;
+      const load = { ...calls, callers: WARM_UP_CALLERS, count: requests * callsPerRequest };
+      await lab.complete("warm-up", caller, caller.program.run(load));
+    }
+  }
+}
 
 function warmUpSeconds(load: CallLoad): number {
   // The closed loops have warmed up most of the code of the open ones.
@@ -83,12 +98,7 @@ function startCaller(lab: Lab, name: SystemName, peer: Peer, choice: ClientChoic
 async function compare(lab: Lab, callers: readonly Caller[]): Promise<void> {
   const select = (names: readonly SystemName[]): readonly Caller[] =>
     callers.filter(({ name }) => names.includes(name));
-  const count = lab.isQuick ? SETS.keys : WARM_UP_CALLS;
-  for (const calls of lab.isQuick ? [SETS] : [SETS, GETS]) {
-    for (const caller of select(FAST)) {
-      await lab.complete("warm-up", caller, caller.program.run({ ...calls, callers: 64, count }));
-    }
-  }
+  await warmUp(lab, callers);
   for (const phase of PHASES) {
     await lab.compare({
       ...phase,
@@ -121,9 +131,17 @@ export async function measureCalls(lab: Lab): Promise<void> {
   await compare(lab, callers);
 }
 
-/** Compares commits of Balsa, which need no other clients than their own. */
-export async function measureCallsAgainst(lab: Lab, commits: readonly Contender[]): Promise<void> {
+/** Compares commits of Balsa, each with its own client and with `etcd3` batched by hand. */
+export async function measureCallsAgainst(lab: Lab, commits: readonly Commit[]): Promise<void> {
   const callers: Caller[] = [];
-  for (const commit of commits) callers.push(await startContender(lab, commit));
+  for (const { name, root } of commits) {
+    const peer = await lab.start((folder) => balsaCluster(folder, { hasEtcdApi: true, root }));
+    const nodes = await peer.withLeaderAt(lab.pass);
+    const [urls, etcdUrls] = [nodes.map(({ url }) => url), nodes.map(({ etcdUrl }) => etcdUrl)];
+    callers.push(
+      startCaller(lab, name, peer, { library: "balsa", root, urls }),
+      startCaller(lab, `gathered on ${name}`, peer, { library: "etcd3, gathered", urls: etcdUrls }),
+    );
+  }
   await compare(lab, callers);
 }

@@ -1,8 +1,14 @@
 /** Balsa's job queue on one node, beside BullMQ on one Redis. */
-import type { Lab } from "../lab";
+import type { Commit } from "../contenders";
+import type { Lab, System } from "../lab";
+import type { ClientProgram } from "../load/client-program";
 import { balsaCluster } from "../peers/balsa";
 import { Redis } from "../peers/redis";
 import { projectRoot } from "../revision";
+
+interface QueueSystem extends System {
+  readonly program: ClientProgram<"queue-program">;
+}
 
 /** Both products drain the same backlog, which is `jobsPerSecond` for each second of a round. */
 const LOADS = [
@@ -11,17 +17,34 @@ const LOADS = [
   { name: "16 workers of concurrency 1", workers: 16, concurrency: 1, jobsPerSecond: 2_000 },
 ];
 
+async function startBalsa(
+  lab: Lab,
+  { name, root }: Pick<Commit, "name" | "root">,
+): Promise<QueueSystem> {
+  const peer = await lab.start((folder) => balsaCluster(folder, { nodes: 1, root }));
+  const urls = peer.nodes.map(({ url }) => url);
+  return {
+    name,
+    peer,
+    program: lab.startProgram("queue-program", { library: "balsa", root, urls }),
+  };
+}
+
 export async function measureQueue(lab: Lab): Promise<void> {
-  const balsa = await lab.start((folder) => balsaCluster(folder, { nodes: 1 }));
-  const redis = await lab.start((folder) => new Redis(folder));
-  const urls = balsa.nodes.map(({ url }) => url);
-  const own = lab.startProgram("queue-program", { library: "balsa", root: projectRoot, urls });
-  const bullMq = lab.startProgram("queue-program", { library: "redis", urls: [redis.url] });
-  const systems = [
-    { name: "balsa", peer: balsa, program: own },
-    { name: "redis", peer: redis, program: bullMq },
-  ] as const;
-  await lab.compare({
+  const balsa = await startBalsa(lab, { name: "balsa", root: projectRoot });
+  const peer = await lab.start((folder) => new Redis(folder));
+  const program = lab.startProgram("queue-program", { library: "redis", urls: [peer.url] });
+  await compare(lab, [balsa, { name: "redis", peer, program }]);
+}
+
+export async function measureQueueAgainst(lab: Lab, commits: readonly Commit[]): Promise<void> {
+  const systems: QueueSystem[] = [];
+  for (const commit of commits) systems.push(await startBalsa(lab, commit));
+  await compare(lab, systems);
+}
+
+function compare(lab: Lab, systems: readonly QueueSystem[]): Promise<void> {
+  return lab.compare({
     loads: LOADS,
     systemsOf: () => systems,
     warmUpSeconds: () => 1,
