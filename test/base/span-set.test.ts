@@ -25,3 +25,14 @@ test("finds keys and overlaps after any two spans", () => {
   }
   expect(wrong).toEqual([]);
 });
+
+test("finds single keys that were added before and after the lookup of a range", () => {
+  const set = new SpanSet();
+  const [a, b, c] = ["a", "b", "c"] as [Key, Key, Key];
+  set.add({ key: b, end: null });
+  expect(set.firstIn({ key: a, end: c })).toBe(b);
+  set.add({ key: a, end: null });
+  expect([a, b, c].map((key) => set.has(key))).toEqual([true, true, false]);
+  const inside = set.split({ key: a, end: c }).filter(({ isInside }) => isInside);
+  expect(inside.map(({ span }) => span.key)).toEqual([a, b]);
+});

@@ -1,6 +1,8 @@
 /** Transactions of etcd's API. */
 import { describe, expect, test } from "bun:test";
 import type { Draft } from "../../../src/api/etcd/protocol/messages";
+import { setTxn } from "../../../src/model/single-key";
+import type { Key } from "../../../src/model/types";
 import { bytes, kvTexts, testEtcd } from "./test-calls";
 
 const put = (key: string, value = ""): Draft<"RequestOp"> => ({
@@ -24,6 +26,31 @@ describe("a transaction", () => {
     expect(kvTexts(after?.response_range?.kvs)).toEqual(["q=1 c2 m2 v1"]);
     expect(removed?.response_delete_range?.deleted).toBe(0);
     expect((await txn({ success: [remove("x")] })).header?.revision).toBe(2);
+  });
+
+  test("returns the stored bytes of text, JSON and binary values", async () => {
+    const { service, txn } = testEtcd();
+    await txn({ success: [put("binary", "\xff\0"), put("text", "\xc3\xa9")] });
+    const json = setTxn("json" as Key, { kind: "json", json: "[1.0]" });
+    const command = { op: "txn", idempotencyKey: null, ...json } as const;
+    await service.call({}, { kind: "txn", command }, { timeoutMs: 1000 });
+    const all = range("a", { range_end: bytes("z") });
+    const { responses = [] } = await txn({
+      success: [range("binary"), range("json"), range("text"), all],
+    });
+    const items = ["binary=\xff\0 c2 m2 v1", "json=[1.0] c3 m3 v1", "text=\xc3\xa9 c2 m2 v1"];
+    const found = responses.flatMap(({ response_range }) => kvTexts(response_range?.kvs));
+    expect(found).toEqual([...items, ...items]);
+  });
+
+  test("reads a key that a later operation writes as it was before", async () => {
+    const { txn } = testEtcd();
+    await txn({ success: [put("a", "1"), put("b", "1")] });
+    const { responses = [] } = await txn({
+      success: [put("a", "2"), range("a"), range("a", { revision: 2 }), range("b"), put("b", "2")],
+    });
+    const found = responses.flatMap(({ response_range }) => kvTexts(response_range?.kvs));
+    expect(found).toEqual(["a=2 c2 m3 v2", "a=1 c2 m2 v1", "b=1 c2 m2 v1"]);
   });
 
   test("compares like etcd: an absent key has zero revisions and matches no value", async () => {

@@ -167,7 +167,7 @@ test("omits results with too many keys, not counting those that were deleted", (
   const { command, kv } = store();
   const resultsOf = (one, keysMax) => {
     const stored = command(one);
-    return runToEnd(findTxnResult(kv.openRead(), one, stored, Infinity, keysMax)).load(true)
+    return runToEnd(findTxnResult(kv.openRead(), one, stored, Infinity, { keysMax })).load(true)
       .results;
   };
   const twice = txn([range(ALL), range(ALL)]);
