@@ -72,15 +72,23 @@ const WARM_UP_CALLERS = 16;
 /** The clients that send a request for each call. The others batch or pipeline concurrent calls. */
 const ETCD3: readonly SystemName[] = ["etcd", "etcd at its leader", "etcd3 on balsa"];
 
-/** Also creates the keys, which is all that a quick run does. */
+/** Also creates the keys. */
 async function warmUp(lab: Lab, callers: readonly Caller[]): Promise<void> {
-  for (const calls of lab.isQuick ? [SETS] : [SETS, GETS]) {
+  for (const calls of [SETS, GETS]) {
     for (const caller of callers) {
-      const callsPerRequest = ETCD3.includes(caller.name) ? 1 : WARM_UP_CALLERS;
-      const requests = lab.isQuick ? SETS.keys / WARM_UP_CALLERS : WARM_UP_REQUESTS;
-      const load = { ...calls, callers: WARM_UP_CALLERS, count: requests * callsPerRequest };
+      const count = WARM_UP_REQUESTS * (ETCD3.includes(caller.name) ? 1 : WARM_UP_CALLERS);
+      const load = { ...calls, callers: WARM_UP_CALLERS, count };
       await lab.complete("warm-up", caller, caller.program.run(load));
     }
+  }
+}
+
+/** Writes the keys once on each peer, through its first client. */
+async function createKeys(lab: Lab, callers: readonly Caller[]): Promise<void> {
+  const load = { ...SETS, callers: 64, count: SETS.keys };
+  for (const caller of callers) {
+    if (caller !== callers.find(({ peer }) => peer === caller.peer)) continue;
+    await lab.complete("creating keys", caller, caller.program.run(load));
   }
 }
 
@@ -98,7 +106,7 @@ function startCaller(lab: Lab, name: SystemName, peer: Peer, choice: ClientChoic
 async function compare(lab: Lab, callers: readonly Caller[]): Promise<void> {
   const select = (names: readonly SystemName[]): readonly Caller[] =>
     callers.filter(({ name }) => names.includes(name));
-  await warmUp(lab, callers);
+  await (lab.isQuick ? createKeys : warmUp)(lab, callers);
   for (const phase of PHASES) {
     await lab.compare({
       ...phase,
