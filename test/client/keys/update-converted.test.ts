@@ -1,6 +1,7 @@
 /** In `update`, a converted field that the function leaves alone keeps its stored value. */
-import { expect, test } from "bun:test";
+import { expect, spyOn, test } from "bun:test";
 import { isDeepStrictEqual } from "node:util";
+import { Sources } from "../../../src/client/keys/schema-merge/sources";
 import { applyUpdate } from "../../../src/client/keys/update";
 import { seededRandom } from "../../support/seeded-random";
 import { drawCase, json } from "./update-cases";
@@ -108,6 +109,44 @@ test("removes an item by deep equality beside an array with hidden fields", asyn
     tags: tags.filter((tag) => !isDeepStrictEqual(tag, { name: "x", color: "red" })),
   }));
   expect(next).toEqual({ ...stored, tags: [] });
+});
+
+test("refuses to merge values that only the schema makes equal", async () => {
+  const validate = (roles) => ({
+    value: roles.map((role) => (["read", "write"].includes(role) ? role : "unknown")),
+  });
+  const stored = ["read", "billing", "audit"];
+  const grant = (roles) => [...new Set([...roles, "write"])];
+  await expect(update(stored, validate, grant)).rejects.toThrow("would overwrite");
+  expect(await update(stored, validate, (all) => [...all, "write"])).toEqual([...stored, "write"]);
+  expect(await update(["billing"], validate, grant)).toEqual(["billing", "write"]);
+});
+
+test("the refusal of a capped list names both readings and asStored", async () => {
+  const events = [1, 2, 3].map((n) => ({ n, field: n === 1 ? "refunded" : "open" }));
+  const append = (all) => [...all, { n: 4, field: "open" }].slice(-3);
+  const validate = converting(() => "open");
+  await expect(update(events, validate, append)).rejects.toThrow(/a clone.*a new item.*asStored/);
+});
+
+test("refuses a clone that gains an id and would overwrite a value", async () => {
+  const validate = converting(() => "open");
+  const identify = ([item]) => [{ ...json(item), id: 1 }];
+  const updated = update([{ n: 1, field: "refunded" }], validate, identify);
+  await expect(updated).rejects.toThrow("would overwrite");
+});
+
+test("replacing 1,000 items by items with ids takes linear work", async () => {
+  const countChecks = async (length) => {
+    using check = spyOn(Sources.prototype, "containsLossy");
+    const stored = Array.from({ length }, (_, n) => ({ n, field: n }));
+    const items = stored.map(({ n }) => ({ id: n, n, field: length + n }));
+    expect(await update(stored, converting(toDate), () => items)).toEqual(items);
+    return check.mock.calls.length;
+  };
+  const few = await countChecks(100);
+  expect(few).toBeGreaterThan(0);
+  expect(await countChecks(1000)).toBeLessThan(few * 11);
 });
 
 test("random edits change no field that the function leaves alone", async () => {

@@ -9,6 +9,7 @@
  *     converted  a stored value that differs in the output; it must not be converted twice
  *     lossy      converted in more than case, surrounding spaces or type; it must be kept too
  *     default    a field that only the output has; it is neither hidden nor converted
+ *     computed   a default that depends on the stored value (`defaults.ts`)
  *     source     the stored part that an old part comes from (`sources.ts`)
  *     traced     an old array or object for whose parts the sources are known
  *     origin     the old part that a new part continues (`origins.ts`)
@@ -52,11 +53,18 @@ export class Merge {
     readonly before: Contents,
     readonly returned: Contents,
     private readonly moves: Matches,
+    private readonly omitted: ReadonlySet<Contents> = new Set(),
   ) {}
 
   /** Returns the value to store. */
   run(): unknown {
     return this.apply(this.origins.sameAs(this.returned) ?? this.before, this.returned);
+  }
+
+  /** Returns the value to store without some fields of the new objects. */
+  runWithout(fields: ReadonlySet<Contents>): unknown {
+    const { sources, origins, before, returned, moves } = this;
+    return new Merge(sources, origins, before, returned, moves, fields).run();
   }
 
   /** Returns the source of `old`, with the differences between `old` and `part`. */
@@ -84,6 +92,7 @@ export class Merge {
 
   /** A new array or object is the schema's input, except for the objects moved into it. */
   private applyToNew(part: Contents): unknown {
+    if (this.omitted.has(part)) return undefined;
     this.added.add(part);
     if (part.kind === "other") return part.value;
     const entries = Array.from(part.parts, ([name, inner]) => {
