@@ -1,7 +1,11 @@
 /** The pure functions that decide when a node campaigns, and which node leads. */
 import { describe, expect, test } from "bun:test";
 import { advanceCatchUp } from "../../../src/machines/raft/membership";
-import { planTransfer, priorityWaitMs } from "../../../src/machines/raft/policy/automatic-transfer";
+import {
+  awaitsSlowSuccessor,
+  planTransfer,
+  priorityWaitMs,
+} from "../../../src/machines/raft/policy/automatic-transfer";
 import { electionDelay } from "../../../src/machines/raft/policy/election-delay";
 import { orderSuccessors } from "../../../src/machines/raft/policy/successors";
 import { campaign, elect, MachineDriver } from "../machine-driver";
@@ -146,11 +150,29 @@ describe("a leader that is replaying", () => {
   test.each([
     ["is replaying too", { isReplaying: true }],
     ["would return the leadership because its disk is full", { isFull: true }],
-    ["lacks entries", LAGS],
     ["is silent", { isSilent: true }],
     ["is about to stop", { isStopping: true }],
   ])("stays if the last voter %s", (_, third) => {
     expect(plan(third)).toBeNull();
+  });
+
+  test("transfers to a slow voter that is never quite up to date", () => {
+    expect(plan(LAGS)).toEqual({ to: 3, cause: "replaying" });
+  });
+
+  test.each([
+    ["waits for a slow target", true, { isReplaying: true }, LAGS, {}],
+    ["gives up if another voter has caught up first", false, {}, LAGS, {}],
+    ["waits for a target that syncs its vote", true, {}, { isSilent: true }, { isSent: true }],
+    ["gives up if the target stops", false, LAGS, { isStopping: true }, { isSent: true }],
+    ["gives up if the target replays", false, LAGS, { isReplaying: true }, {}],
+    ["gives up once its own replay has ended", false, LAGS, LAGS, { isReplaying: false }],
+    ["gives up a requested transfer", false, LAGS, LAGS, { cause: "requested" }],
+  ])("at the timeout %s", (_, waits, second, third, facts) => {
+    const { cause = "replaying", isReplaying = true, isSent = false } = facts;
+    const context = leading(second, third, { isReplaying, lastTransfer: { to: 3, cause } });
+    context.leadership.hasSentTimeoutNow = isSent;
+    expect(awaitsSlowSuccessor(context)).toBe(waits);
   });
 
   test("still leaves a hung disk if all voters are replaying", () => {
