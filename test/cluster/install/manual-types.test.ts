@@ -1,4 +1,7 @@
-/** Compiles every TypeScript example of the manual under `strict`, against the packed packages. */
+/**
+ * Compiles every TypeScript example of the manual, and `schema-types.ts`, under `strict` against
+ * the packed packages.
+ */
 import { afterAll, expect, test } from "bun:test";
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -16,7 +19,8 @@ const LIBRARIES = [
     (name) => `${name}@${devDependencies[name]}`,
   ),
   ...["@hono/node-server@2.1.13", "@opentelemetry/api@1.9.0", "hono@4.13.28"],
-  ...["vitest@4.1.12", "zod@4"],
+  ...["valibot", "zod"].map((name) => `${name}@${devDependencies[name]}`),
+  "vitest@4.1.12",
 ];
 
 /** What examples use without defining it: an earlier example's object, or the reader's function. */
@@ -54,12 +58,13 @@ test("every TypeScript example of the manual and the README compiles", async () 
   expect(examples.length).toBeGreaterThan(40);
   for (const { code, file } of examples) write(file, code);
   write("context.d.ts", CONTEXT);
+  write("schema-types.ts", readPage("test/cluster/install/schema-types.ts"));
   write("package.json", '{"private":true,"type":"module"}');
   const compilerOptions = {
     ...{ strict: true, module: "nodenext", target: "esnext", types: ["bun-types"] },
     ...{ noEmit: true, skipLibCheck: true },
   };
-  const files = ["context.d.ts", ...examples.map(({ file }) => file)];
+  const files = ["context.d.ts", "schema-types.ts", ...examples.map(({ file }) => file)];
   write("tsconfig.json", JSON.stringify({ compilerOptions, files }));
   const packages = [await pack(app), await packClient(app), ...LIBRARIES];
   await run(
