@@ -46,6 +46,18 @@ describe("the reports application", () => {
     expect((await ann("POST", "/reports?topic=wood")).status).toBe(503);
   });
 
+  test("a favorite topic is the default, and keeps the fields of a newer version", async () => {
+    await using running = await start();
+    const { ann, balsa, client } = running;
+    await client.set("profiles/ann", { theme: "dark" });
+    expect((await ann("POST", "/reports")).status).toBe(400);
+    await ann("POST", "/favorite?topic=wood");
+    expect((await client.get("profiles/ann"))?.value).toEqual({ theme: "dark", favorite: "wood" });
+    const { id } = await ann("POST", "/reports");
+    await balsa.advance(1_000);
+    expect((await ann("GET", `/reports/${id}`)).text).toBe("about wood");
+  });
+
   test("a user can order five reports per minute", async () => {
     await using running = await start();
     const { ann, balsa } = running;

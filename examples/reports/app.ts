@@ -1,11 +1,14 @@
 /** A web application whose whole state is in Balsa, so any number of copies can run at once. */
-import { type Client, isClientError } from "balsa";
+import { asStored, type Client, isClientError } from "balsa";
+import { z } from "zod";
 import { type Run, runSchedules, setSchedule } from "./schedules.js";
 
 const SESSION_TTL_MS = 30 * 60_000;
 const REPORT_TTL_MS = 24 * 60 * 60_000;
 const REPORTS_LIMIT = { limit: 5, windowMs: 60_000 };
 const DAILY = { version: 1, cron: "0 6 * * *", timezone: "Europe/Berlin" };
+
+const Profile = z.object({ favorite: z.string().default("") });
 
 interface Session {
   user: string;
@@ -27,6 +30,8 @@ export async function createApp(
   now = Date.now,
 ): Promise<App> {
   const sessions = client.namespace<Session>("sessions/");
+  // With `asStored`, an update keeps the fields that a newer version of this program has added.
+  const profiles = client.namespace("profiles/", { schema: asStored(Profile) });
   const reports = client.namespace<string>("reports/");
   const orders = client.queue<Order>("orders");
   const flags = await client.mirror("flags/");
@@ -58,8 +63,15 @@ export async function createApp(
     return Response.json({ user }, { headers: { "set-cookie": cookie } });
   }
 
-  async function orderReport(user: string, topic: string): Promise<Response> {
+  async function setFavorite(user: string, favorite: string): Promise<Response> {
+    await profiles.update(user, (profile) => ({ ...profile, favorite }));
+    return Response.json({ favorite });
+  }
+
+  async function orderReport(user: string, given: string): Promise<Response> {
     if (flags.get("maintenance") === true) return failure(503, "reports are paused");
+    // `parse` applies the defaults. Its result is only read, and never stored as a profile.
+    const topic = given || Profile.parse((await profiles.get(user))?.value ?? {}).favorite;
     if (topic === "") return failure(400, "topic is missing");
     const { allowed } = await client.rateLimit(`limits/${user}`, REPORTS_LIMIT);
     if (!allowed) return failure(429, "too many reports; wait a minute");
@@ -90,6 +102,7 @@ export async function createApp(
 
     if (action === "GET /me") return Response.json({ user });
     if (action === "POST /logout") return Response.json(await sessions.delete(id));
+    if (action === "POST /favorite") return setFavorite(user, searchParams.get("topic") ?? "");
     if (action === "POST /reports") return orderReport(user, searchParams.get("topic") ?? "");
     if (action === "GET /daily") return readDailyReport();
     const report = /^GET \/reports\/([\w-]{1,64})$/.exec(action)?.[1];

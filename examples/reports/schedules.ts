@@ -1,5 +1,5 @@
 // schedules.ts
-import type { Client, Transaction } from "balsa";
+import type { Namespace, Transaction } from "balsa";
 import { Cron } from "croner";
 
 /** Raise `version` with every change. A `cron` of null stops the schedule. */
@@ -12,7 +12,8 @@ type State = Schedule & { afterMs: number; dueAtMs: number | null };
 const tickId = (name: string, { version, dueAtMs }: State) => `${name}/${version}/${dueAtMs}`;
 
 function plan({ version, cron, timezone }: Schedule, afterMs: number): State {
-  const next = cron === null ? null : new Cron(cron, { timezone }).nextRun(new Date(afterMs));
+  const options = { timezone, fixedTimeRule: "no-wildcard" } as const;
+  const next = cron === null ? null : new Cron(cron, options).nextRun(new Date(afterMs));
   return { version, cron, timezone, afterMs, dueAtMs: next?.getTime() ?? null };
 }
 
@@ -24,7 +25,7 @@ async function save(tx: Transaction, name: string, state: State, nowMs: number) 
 }
 
 /** Has no effect if a higher version is stored, so every process can call it at startup. */
-export function setSchedule(client: Client, name: string, schedule: Schedule, now = Date.now) {
+export function setSchedule(client: Namespace, name: string, schedule: Schedule, now = Date.now) {
   return client.transact(async (tx) => {
     const old = (await tx.get<State>(`schedules/${name}`))?.value;
     if (old && old.version > schedule.version) return;
@@ -42,7 +43,7 @@ export function setSchedule(client: Client, name: string, schedule: Schedule, no
 }
 
 /** Starts a worker that adds a `Run` to the queue `name` whenever the schedule `name` is due. */
-export function runSchedules(client: Client, now = Date.now) {
+export function runSchedules(client: Namespace, now = Date.now) {
   const tick = ({ id, value: name }: { id: string; value: string }) =>
     client.transact(async (tx) => {
       const state = (await tx.get<State>(`schedules/${name}`))?.value;

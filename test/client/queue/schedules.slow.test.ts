@@ -72,6 +72,8 @@ test.each([
     ["03-30T01:30", "03-31T01:00", "04-01T00:30"],
   ],
   ["runs a repeated time once", "30 2 * * *", ["10-26T00:30", "10-27T00:30", "10-28T01:30"]],
+  ["runs a skipped time of a list", "30 2,14 * * *", ["03-30T13:30", "03-31T01:00", "03-31T12:30"]],
+  ["runs a repeated time of a list once", "30 2,14 * * *", ["10-27T00:30", "10-27T13:30"]],
   ["runs in both repeated hours", "0 * * * *", ["10-27T00:00", "10-27T01:00", "10-27T02:00"]],
 ])("across daylight saving time, a schedule %s", async (_, cron, times) => {
   await begin();
@@ -85,6 +87,18 @@ test.each([
   }
   expect(runs.map(({ dueAtMs }) => dueAtMs)).toEqual(dueTimes);
   for (const { atMs, dueAtMs } of runs) expect(atMs - dueAtMs).toBeWithin(-1, 1_000);
+});
+
+test("services in two namespaces keep schedules of the same name apart", async () => {
+  await begin();
+  const services = ["billing/", "shop/"].map((prefix) => balsa.client.namespace(prefix));
+  for (const [at, service] of services.entries()) {
+    await setSchedule(service, "digests", { ...MINUTELY, cron: `*/${at + 1} * * * *` }, now);
+    await runSchedules(service, now);
+  }
+  await advancePast(2);
+  const counts = await Promise.all(services.map((service) => service.queue("digests").counts()));
+  expect(counts.map(({ ready }) => ready)).toEqual([2, 1]);
 });
 
 test("processes that start at once add one job for each due time", async () => {
