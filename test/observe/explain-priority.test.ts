@@ -39,6 +39,9 @@ test("explains when leadership moves to a preferred voter, and why it does not",
   bootReplaying(sim.cluster, preferred);
   sim.run(1000);
   expect(says()).toEndWith("is preferred, but is still replaying its log");
+  const saysOfFollower = ({ id }) => saysOf(cluster.why(leader), `follower/${id}`);
+  expect(saysOfFollower(preferred)).toEndWith("stores new entries, but is still replaying its log");
+  expect(saysOfFollower(other)).toEndWith("is up to date");
 });
 
 test.each([

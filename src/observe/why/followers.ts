@@ -120,8 +120,12 @@ function describeProgress(
   const { id, link } = peer;
   const stalledMs = evidence.stalledForMs(`match/${id}`);
   if (stalledMs < INDEX_STALL_MS_MIN + (link?.roundTripMs ?? 0)) {
-    if (behind < BEHIND_ENTRIES_MIN) return ["in_step", `node ${id} is up to date`];
-    return ["behind", `node ${id} is ${behind} entries behind and is catching up`];
+    if (behind >= BEHIND_ENTRIES_MIN) {
+      return ["behind", `node ${id} is ${behind} entries behind and is catching up`];
+    }
+    return evidence.diagnostics.context.leadership?.replaying.has(id)
+      ? ["in_step", `node ${id} stores new entries, but is still replaying its log`]
+      : ["in_step", `node ${id} is up to date`];
   }
   const lag = formatCount(behind, "entry", "entries");
   const known = findProgress(evidence, id)?.matchIndex ?? 0;
