@@ -164,13 +164,15 @@ describe("a leader that is replaying", () => {
     ["waits for a slow target", true, { isReplaying: true }, LAGS, {}],
     ["gives up if another voter has caught up first", false, {}, LAGS, {}],
     ["waits for a target that syncs its vote", true, {}, { isSilent: true }, { isSent: true }],
+    ["gives up a target that stays silent", false, {}, LAGS, { isSent: true, checks: 10 }],
+    ["waits longer for the only ready voter", true, { isReplaying: true }, LAGS, { checks: 10 }],
     ["gives up if the target stops", false, LAGS, { isStopping: true }, { isSent: true }],
     ["gives up if the target replays", false, LAGS, { isReplaying: true }, {}],
     ["gives up once its own replay has ended", false, LAGS, LAGS, { isReplaying: false }],
     ["gives up a requested transfer", false, LAGS, LAGS, { cause: "requested" }],
   ])("at the timeout %s", (_, waits, second, third, facts) => {
-    const { cause = "replaying", isReplaying = true, isSent = false } = facts;
-    const context = leading(second, third, { isReplaying, lastTransfer: { to: 3, cause } });
+    const { cause = "replaying", checks = 1, isReplaying = true, isSent = false } = facts;
+    const context = leading(second, third, { isReplaying, lastTransfer: { to: 3, cause, checks } });
     context.leadership.hasSentTimeoutNow = isSent;
     expect(awaitsSlowSuccessor(context)).toBe(waits);
   });
