@@ -368,10 +368,15 @@ export class AccountHolders {
     const options = { prefix, progress: true, signal: lost.signal, onLost: () => lost.abort() };
     const stream = { ...visit, demand: reading(spanOfPrefix(prefix)), process: visit.node.process };
     lost.signal.addEventListener("abort", () => this.#streams.delete(stream));
-    for await (const { revision } of visit.client.watch(options)) {
-      if (stream.process === visit.node.process) this.#streams.add(stream);
-      const floor = Math.max(visit.floor, this.#run.order.model.indexOf(revision));
-      this.#checkPermission({ ...visit, floor }, stream.demand);
+    try {
+      for await (const { revision } of visit.client.watch(options)) {
+        if (stream.process === visit.node.process) this.#streams.add(stream);
+        const floor = Math.max(visit.floor, this.#run.order.model.indexOf(revision));
+        this.#checkPermission({ ...visit, floor }, stream.demand);
+      }
+    } finally {
+      // A watch can also end with an error, such as `compacted` after a snapshot.
+      this.#streams.delete(stream);
     }
   }
 
