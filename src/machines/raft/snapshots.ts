@@ -8,7 +8,6 @@ import type { ConfigurationEntry, LogIndex, SnapshotInfo } from "../../model/typ
 import { indexPlus, isSameSnapshot, logIndex } from "../../model/types";
 import { NO_UPDATE } from "./context";
 import { bytesBetween, compact, emptyLogAfter, termAt } from "./log-shape";
-import { isResponsive } from "./policy/successors";
 import type { Progress } from "./progress";
 import type { On, RaftContext, RaftEffect, RaftUpdate } from "./types";
 
@@ -60,7 +59,7 @@ function baseIndexFor(context: RaftContext, event: On<"snapshot.published">): Lo
   const bytesMax = HELD_BYTES_MAX + snapshot.byteLength;
   // On a slow link, several quorum checks can pass between two replies.
   const isConnected = ({ peer, state, transfer }: Progress): boolean =>
-    state === "replicate" || transfer !== null || isResponsive(leadership, peer);
+    state === "replicate" || transfer !== null || leadership.responded.has(peer);
   const canRetain = (index: LogIndex): boolean =>
     index >= log.baseIndex && bytesBetween(log, indexPlus(index, 1), baseIndex) <= bytesMax;
   const needed = [...leadership.progress.values()]
