@@ -1,11 +1,12 @@
 /** `update` stores no stale computed field, and leaves items with constant defaults unmarked. */
 import { expect, test } from "bun:test";
 import { isDeepStrictEqual } from "node:util";
+import { z } from "zod";
 import { VARIATIONS_MAX } from "../../../src/client/keys/schema-merge/defaults";
 import { applyUpdate } from "../../../src/client/keys/update";
 
 const schemaOf = (read) => ({
-  "~standard": { validate: async (stored) => ({ value: read(stored) }) },
+  "~standard": { validate: (stored) => ({ value: read(stored) }) },
 });
 const update = async (stored, read, change) =>
   (await applyUpdate("k", stored, schemaOf(read), change)).next;
@@ -76,6 +77,23 @@ test("a computed field puts no marks on another array", async () => {
     tags: tags.filter((tag) => !isDeepStrictEqual(tag, { ...link, label: "red" })),
   }));
   expect(next).toEqual({ links: [{ ...link, name: "new" }], tags: [] });
+});
+
+test("an asynchronous refinement gets no made-up values", async () => {
+  const seen = new Set();
+  const name = z.string().refine(async (given) => seen.add(given));
+  const schema = z.array(z.object({ name, label: z.string().default("red") }));
+  const remove = (items) =>
+    items.filter((item) => !isDeepStrictEqual(item, { name: "a", label: "red" }));
+  const { next } = await applyUpdate("k", [{ name: "a" }, { name: "b" }], schema, remove);
+  expect(next).toEqual([{ name: "b" }]);
+  expect([...seen]).toEqual(["a", "b"]);
+});
+
+test("refuses a copy with a stale field that an asynchronous schema has computed", async () => {
+  const schema = { "~standard": { validate: async (items) => ({ value: byName(items) }) } };
+  const rename = applyUpdate("k", [link], schema, edit({ name: "new" }));
+  await expect(rename).rejects.toThrow(/0\.label: .*copied.*asStored/);
 });
 
 test("the number of probes does not grow with the items or their fields", async () => {
