@@ -33,8 +33,11 @@ export async function fetchOutside(url: URL, init: Init, redirects = 0): Promise
 
 async function fetchOnce(url: URL, init: Init): Promise<Response> {
   const proxy = init.proxy === false ? null : findProxy(process.env, url.href);
-  const next = proxy === null ? url : new URL(proxy.includes("://") ? proxy : `http://${proxy}`);
-  if (isIP(next.hostname) !== 0 || next.hostname.startsWith("[")) return fetch(url, init);
+  const next = proxy === null ? url : URL.parse(proxy.includes("://") ? proxy : `http://${proxy}`);
+  if (next === null) throw invalidProxy();
+  if (isIP(next.hostname) !== 0 || next.hostname.startsWith("[")) {
+    return fetch(url, proxy === null ? init : { ...init, proxy: next.href });
+  }
   // Bun verifies a proxy's certificate against its URL, so it must look up that name itself. That
   // happens in the pool, and therefore only after a lookup has just succeeded.
   const isTlsProxy = proxy !== null && next.protocol === "https:";
@@ -47,11 +50,20 @@ async function fetchOnce(url: URL, init: Init): Promise<Response> {
       const tls = { ...init.tls, serverName: url.hostname };
       return await fetch(resolved, { ...init, headers, proxy: false, tls });
     }
-    return await fetch(url, isTlsProxy ? init : { ...init, proxy: resolved.href });
+    return await fetch(url, { ...init, proxy: (isTlsProxy ? next : resolved).href });
   } catch (error) {
     preferred.delete(next.origin);
-    throw error;
+    // An `@` after the host means that the host in the error is probably a part of the credentials.
+    const isMisread = proxy !== null && `${next.pathname}${next.search}${next.hash}`.includes("@");
+    throw isMisread ? invalidProxy() : error;
   }
+}
+
+/** The message omits the URL, which may hold a password. */
+function invalidProxy(): Error {
+  const advice = "remove any quotes, and percent-encode /, ? and # in its user and password";
+  const message = `the proxy in http_proxy, https_proxy or all_proxy is not a valid URL: ${advice}`;
+  return Object.assign(new Error(message), { code: "InvalidProxy" });
 }
 
 /** Replaces the host name of `url` with one of its addresses. */

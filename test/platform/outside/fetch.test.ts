@@ -53,3 +53,24 @@ test("leaves the server's name to the proxy of the environment", async () => {
   const { stdout } = await runProgram([process.execPath, "-e", program], { cwd: projectRoot, env });
   expect(stdout).toContain("s3.invalid/a");
 });
+
+test("sends a Windows user to the proxy, and never prints credentials", async () => {
+  using proxy = Bun.serve({
+    hostname: "127.0.0.1",
+    port: 0,
+    fetch: ({ headers }) => new Response(atob(headers.get("proxy-authorization")?.slice(6) ?? "")),
+  });
+  const program = `
+    import { fetchOutside } from "./src/platform/outside/fetch";
+    const { signal } = new AbortController();
+    const sent = fetchOutside(new URL("http://s3.invalid/a"), { signal });
+    console.log(await sent.then((response) => response.text(), (error) => error.message));`;
+  const send = async (credentials: string) => {
+    const env = { http_proxy: `http://${credentials}@localhost:${proxy.port}` };
+    return (await runProgram([process.execPath, "-e", program], { cwd: projectRoot, env })).stdout;
+  };
+  expect(await send("CORP\\ann:secret")).toContain("CORP\\ann:secret");
+  const message = await send("ann:secret#1");
+  expect(message).toContain("is not a valid URL");
+  expect(message).not.toContain("secret");
+});
