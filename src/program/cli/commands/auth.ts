@@ -1,13 +1,14 @@
 /** The `auth` command, which manages authentication and accounts. */
 import { type CommandUnknownOpts, Option } from "@commander-js/extra-typings";
 import { escapeControls, formatName } from "../../../base/control-characters";
+import { decodePasswordFile } from "../../../base/password-file";
 import type { Account, MadeAccount, Rights } from "../../../client/index";
 import { readLifetime } from "../arguments";
 import { type Context, printResult, type Run } from "../context";
 import { withExamples } from "../examples";
+import { UsageError } from "../exit-codes";
 import { type Column, renderTable } from "../table";
 import type { Terminal } from "../terminal";
-import { readText } from "../values";
 import { addRoleCommands, clusterRight } from "./roles";
 
 export function addAuth(program: CommandUnknownOpts, run: Run): void {
@@ -150,8 +151,9 @@ async function add(context: Context, name: string, options: AddOptions): Promise
 async function readPassword(terminal: Terminal, name: string): Promise<string> {
   const typed = await terminal.promptHidden(`Password for ${formatName(name)}: `);
   if (typed !== null) return typed;
-  const read = readText(await terminal.readInput(), "the password is not well-formed UTF-8");
-  return read.replace(/^\uFEFF|\r?\n$/g, "");
+  const { password, problem } = decodePasswordFile(await terminal.readInput());
+  if (problem !== null) throw new UsageError(`the password ${problem}`);
+  return password;
 }
 
 const NO_NEW_TOKEN =
