@@ -1,6 +1,7 @@
 /** Encoding of inquiries and their replies. Later versions may append fields. */
 import {
   type BackupOffer,
+  type Exclusion,
   type Inquiry,
   type InquiryReply,
   isNodeName,
@@ -15,6 +16,7 @@ import {
   checked,
   type FieldType,
   integer,
+  object,
   oneOf,
   orNull,
   packFields,
@@ -57,6 +59,8 @@ const backupOffer = oneOf<BackupOffer>({
   unreadable: { reason: truncatedText(LONG_TEXT_MAX) },
 });
 
+const exclusion = appended(object<Exclusion>({ address, successor: orNull(clusterId) }), undefined);
+
 const replyType = oneOf<InquiryReply>({
   empty: {
     name,
@@ -65,7 +69,7 @@ const replyType = oneOf<InquiryReply>({
     pledge: orNull(text(LONG_TEXT_MAX)),
     backup: appended(backupOffer, undefined),
   },
-  removed: { name, diskId, clusterId },
+  removed: { name, diskId, clusterId, exclusion },
   member: {
     nodeId: positive<NodeId>(),
     diskId,
@@ -76,6 +80,7 @@ const replyType = oneOf<InquiryReply>({
     committedIndex: integer<LogIndex>(),
     mayVote: appended(boolean, undefined),
     hasData: appended(boolean, undefined),
+    exclusion,
   },
   failed: { reason: truncatedText(LONG_TEXT_MAX), mayVote: appended(boolean, undefined) },
 });

@@ -12,6 +12,7 @@ import { adviceForCode } from "../store/directory/data-files";
 import { cLibrary } from "./libc";
 import { describeAddressSpaceLimit } from "./memory";
 
+const LOCK_SH = 1;
 const LOCK_EX = 2;
 const LOCK_NB = 4;
 
@@ -23,7 +24,7 @@ export interface DirectoryLock {
  * Acquires the lock at `path`. Throws `StartupError` with `data_locked` if another process holds
  * it, or with `data_unreadable` if locking is unsupported. Errors from opening the file propagate.
  */
-export function lockDirectory(path: string): DirectoryLock {
+export function lockDirectory(path: string, { isReadOnly } = { isReadOnly: false }): DirectoryLock {
   const library = cLibrary();
   if (library === null) {
     // Calls into C need the compiler, which the runtime turns off if it lacks address space.
@@ -31,13 +32,13 @@ export function lockDirectory(path: string): DirectoryLock {
     if (limit !== null) throw new StartupError("bad_flag", limit);
     throw new StartupError("data_unreadable", "cannot load a C library that provides flock");
   }
-  const descriptor = openSync(path, "a+");
-  if (library.flock(descriptor, LOCK_EX | LOCK_NB) !== 0) {
+  const descriptor = openSync(path, isReadOnly ? "r" : "a+");
+  if (library.flock(descriptor, (isReadOnly ? LOCK_SH : LOCK_EX) | LOCK_NB) !== 0) {
     const errno = library.errno();
     closeSync(descriptor);
     throw errno === constants.errno.EWOULDBLOCK ? alreadyLocked(path) : notLockable(path, errno);
   }
-  writeOwnerPid(descriptor);
+  if (!isReadOnly) writeOwnerPid(descriptor);
   return { release: () => closeSync(descriptor) };
 }
 

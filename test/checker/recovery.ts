@@ -11,6 +11,7 @@ import { Survivor } from "../../src/store/directory/survivor";
 import { inspect } from "../support/inspect";
 import {
   HISTORIES_APART,
+  NO_SECOND_RECOVERY,
   NO_SIDE_CHOSEN,
   RIVAL_REPORTED,
   SIDE_HAS_LEADER,
@@ -121,6 +122,34 @@ const clusterIdOf = ({ running }: SimulatedNode) => running && inspect(running).
 
 const seesRival = ({ running }: SimulatedNode) =>
   running !== null && inspect(running).rivalCheck.rivals.some(({ cause }) => cause === "recovered");
+
+/** After a failover, three old nodes boot twice. Only two of them can reach the recovered node. */
+export function playFailover(seed: string): void {
+  const fork = new Fork(seed, true);
+  const { old, recovered, sim } = fork;
+  old.push(...recovered);
+  const copy = fork.grow(old);
+  const [last, ...first] = sim.others(copy);
+  if (last === undefined) throw new Error("the cluster has no nodes");
+  for (const node of old) sim.kill(node);
+  for (const node of old) node.peers = node === copy ? [copy] : sim.others(copy);
+  recoverNode(sim, copy);
+  sim.boot(copy);
+  fork.write([copy], "recovered");
+  sim.cut(last, copy);
+  const advice = () => (last.running && inspect(last.running).rivalCheck.recoveryAdvice()) ?? "";
+  for (let round = 0; round < 2; round++) {
+    for (const node of first) {
+      sim.boot(node);
+      sim.run(2_000);
+    }
+    sim.boot(last);
+    fork.demand(NO_SECOND_RECOVERY, () => advice().includes(`cluster ${clusterIdOf(copy)} at`));
+    sim.run(5_000);
+    if (advice().includes("balsa recover")) sim.cluster.violate(NO_SECOND_RECOVERY, advice());
+    for (const node of sim.others(copy)) sim.kill(node);
+  }
+}
 
 /** Both sides gain a voter that the other has never heard of, and then meet under faults. */
 export function playRecovery(seed: string, isNamed: boolean): void {

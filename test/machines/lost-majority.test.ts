@@ -10,6 +10,9 @@ const REPLIES = {
   rival: { kind: "member", clusterId: "two", hasLeader: false },
   down: { kind: "failed" },
   marked: { kind: "removed", clusterId: "one" },
+  // Release 0.6.0 has refused it, and has not named the recovery.
+  refused: { kind: "removed", clusterId: "one", exclusion: { address: "z", successor: null } },
+  outdated: { kind: "removed", clusterId: "old", exclusion: { address: "z", successor: "one" } },
   foreign: { kind: "removed", clusterId: "two" },
   wiped: { kind: "empty", diskId: "new" },
   founding: { kind: "empty", diskId: "recorded" },
@@ -34,6 +37,8 @@ test.each([
   ["member marked", "a"],
   ["marked marked marked member down", "d,e"],
   ["marked member member", null],
+  ["refused refused member", null],
+  ["wiped wiped wiped member outdated", "d,e"],
   ["marked down member", null],
   ["marked foreign member", null],
   ["founding founding member", null],

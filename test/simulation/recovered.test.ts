@@ -1,7 +1,7 @@
 /** `balsa recover` on the wrong node. */
 import { expect, test } from "bun:test";
 import { simulate } from "../../src/simulation/cluster/simulation";
-import { playRecovery, recoverNode } from "../checker/recovery";
+import { playFailover, playRecovery, recoverNode } from "../checker/recovery";
 
 for (const streams of [false, true])
   test(`recovering one stale node does not disrupt a live majority (streams: ${streams})`, () => {
@@ -18,6 +18,10 @@ for (const streams of [false, true])
     sim.run(10_000);
     expect([leader.end, other.end]).toEqual([null, null]);
   });
+
+test("old nodes that boot after a failover name the recovery, and advise no other", () => {
+  expect(() => playFailover("1")).not.toThrow();
+});
 
 test.each([
   ["names", true],

@@ -7,11 +7,8 @@
  * The same replies show whether so many voters have lost their data that no leader can be elected.
  */
 
-import {
-  describeLostMajority,
-  findLostMajority,
-  type PeerReply,
-} from "../../machines/lost-majority";
+import { describeExclusion, EMPTY_NODES_WARNING, findExclusion } from "../../machines/exclusion";
+import { describeLostMajority, findLostMajority } from "../../machines/lost-majority";
 import { configurationOf, isRemoved } from "../../machines/raft/context";
 import { type Relation, relation } from "../../machines/relation";
 import type { Rival } from "../../model/cluster-status";
@@ -20,6 +17,7 @@ import {
   type ListedPeer,
   type MemberState,
   type Naming,
+  type PeerReply,
   peerOf,
 } from "../../model/enrollment";
 import type { Hello } from "../../model/messages";
@@ -86,14 +84,17 @@ export class RivalCheck implements Module {
     return [...this.#rivals.values()];
   }
 
-  /** Explains how to continue if the cluster cannot elect a leader without a recovery. */
+  /** Explains how to continue if the cluster needs a recovery, or has had one elsewhere. */
   recoveryAdvice(): string | null {
     const { dataDirectory = "DIR", naming, roster } = this.#options;
-    if (naming === null || this.#replies.size === 0) return null;
-    const own = { name: naming.name, address: naming.address, reply: roster.state() };
-    const found = findLostMajority(own.reply, [own, ...this.#replies.values()]);
+    const own = { ...(naming ?? this.#unnamedSelf()), reply: roster.state() };
+    if (own.reply.hasLeader) return null;
+    const replies = [own, ...this.#replies.values()];
+    const exclusion = findExclusion(own.reply, replies);
+    if (exclusion !== null) return describeExclusion(exclusion);
+    const found = this.#replies.size === 0 ? null : findLostMajority(own.reply, replies);
     if (found === null) return null;
-    const isOnlySurvivor = found.survivors.every((name) => name === naming.name);
+    const isOnlySurvivor = found.survivors.every((name) => name === own.name);
     return describeLostMajority(found, isOnlySurvivor ? recoverCommand(dataDirectory) : undefined);
   }
 
@@ -227,7 +228,8 @@ export function describeRival({ cause, clusterId, name, peerAddress }: Rival): s
       : `cluster ${clusterId}, which \`balsa recover\` has split from this node's side`;
   return (
     `rival cluster: ${name} at ${peerAddress} belongs to ${history}. Clients ` +
-    "may see different data: stop the nodes of one side and restart them with empty data " +
-    "directories, or correct the peer addresses"
+    "may see different data: correct the peer addresses, or back up both clusters, choose one, " +
+    `stop the nodes of the other and move their data away; ${EMPTY_NODES_WARNING}. See ` +
+    '"Rival clusters" in docs/operations/recovery.md'
   );
 }

@@ -3,8 +3,10 @@
  * docs/reference/founding.md explains these rules, and founding.test.ts has them as a table.
  */
 import { assert } from "../../base/assert";
+import { isProvisional } from "../../model/cluster-id";
 import type { ListedPeer } from "../../model/enrollment";
 import type { Configuration, NodeId } from "../../model/types";
+import { findExclusion } from "../exclusion";
 import { findLostMajority } from "../lost-majority";
 import {
   type Admission,
@@ -105,6 +107,14 @@ function findObstacle(applicant: Applicant): WaitReason {
   if (spansRecovery(members)) return { kind: "split_by_recovery" };
   if (members.some(({ reply }) => reply.hasLeader)) return { kind: "several_clusters" };
   const [best] = members.toSorted((a, b) => b.reply.committedIndex - a.reply.committedIndex);
+  const exclusion = findExclusion(best?.reply ?? formerCluster ?? pinnedCluster, survey);
+  // Without a member, only a recovery or this node's own removal explains the wait.
+  if (exclusion && (best || exclusion.successor !== null || applicant.exclusion)) {
+    return { kind: "left_behind", exclusion };
+  }
+  const wouldRestore = applicant.restoreFile !== null && isEmpty(applicant);
+  // A provisional ID shows that the peers are in the middle of a restore themselves.
+  if (best && wouldRestore && !isProvisional(best.reply.clusterId)) return { kind: "data_remains" };
   if (best) return { kind: "no_leader", lostMajority: findLostMajority(best.reply, survey) };
   if (damage) return { kind: "damaged", damage };
   if (formerCluster !== null) return { kind: "removed" };

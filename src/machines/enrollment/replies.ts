@@ -9,12 +9,12 @@ const refusal = (reason: string): InquiryReply => ({ kind: "failed", reason, may
 
 /** The state of the node's disk, regardless of any objection. */
 export function stateOf(applicant: Applicant): InquiryReply {
-  const { backup, damage, diskId, formerCluster, naming, plan, pledge } = applicant;
+  const { backup, damage, diskId, exclusion, formerCluster, naming, plan, pledge } = applicant;
   const { name } = naming;
   if (damage?.clusterId === null) return refusal("its data is damaged");
   return formerCluster === null
     ? { kind: "empty", name, diskId, plan, pledge, backup: backup ?? undefined }
-    : { kind: "removed", name, diskId, clusterId: formerCluster };
+    : { kind: "removed", name, diskId, clusterId: formerCluster, exclusion };
 }
 
 /** The peers may not see this node's evidence, so they receive its objection and report it too. */

@@ -10,13 +10,14 @@ import { KvProjection } from "../../../src/store/kv/kv-projection";
 import { LogReplay } from "../../../src/store/log/log-replay";
 import {
   HISTORIES_APART,
+  NO_SECOND_RECOVERY,
   NO_SIDE_CHOSEN,
   NO_UNEXPECTED_STOP,
   RECOVERY_KEEPS_DATA,
   REVISIONS_RISE,
 } from "../check-names";
 import { coveredDamage, playLostMajority } from "../log-damage";
-import { playRecovery } from "../recovery";
+import { playFailover, playRecovery } from "../recovery";
 import { type Mutant, replace } from "./mutant";
 
 const acceptsOldSide: Mutant = {
@@ -56,6 +57,22 @@ const prefersRecovered: Mutant = {
     ),
   ],
   script: { seedsMax: 1, play: ({ run }) => playRecovery(run.scenario.seed, true) },
+};
+
+const removalCountsAsLoss: Mutant = {
+  id: "removal-counts-as-loss",
+  bug: "Nodes that a recovery has removed look like a lost majority to the other old nodes.",
+  source: "Balsa 0.6.0",
+  caughtBy: [NO_SECOND_RECOVERY],
+  patches: (countCall) => [
+    replace(enrollmentMachine.implementations.actions, "noteRemoval", () =>
+      assign(({ event }) => {
+        countCall();
+        return { formerCluster: event.clusterId };
+      }),
+    ),
+  ],
+  script: { seedsMax: 1, play: ({ run }) => playFailover(run.scenario.seed) },
 };
 
 const coveredDamageStops: Mutant = {
@@ -115,6 +132,7 @@ const revisionsRepeated: Mutant = {
 export const recoveryMutants: readonly Mutant[] = [
   acceptsOldSide,
   prefersRecovered,
+  removalCountsAsLoss,
   coveredDamageStops,
   damagedLogIgnored,
   revisionsRepeated,

@@ -94,7 +94,8 @@ test.each([
   [
     "the cluster has no leader, and a majority of its voters must agree to admit this node; " +
       "check that they run and that their volumes are mounted; " +
-      "if they are lost for good, run `balsa recover` on a survivor, or restore a backup " +
+      "if they are lost for good, run `balsa recover` on a survivor, or restore a backup, " +
+      "unless the cluster was already recovered or restored elsewhere " +
       "(b is a member of cluster x)",
     [empty(), member({ hasLeader: false })],
   ],
@@ -126,7 +127,8 @@ test.each([
 const KEEPS = "this node keeps the data of cluster x until that admits it again";
 const replacedBy = (address: string) =>
   `node 4 at ${address} has replaced this node: stop this one, ` +
-  "or stop the other and restart this one with an empty data directory";
+  "or stop the other and restart this one with an empty data directory; " +
+  "empty nodes can form a second cluster unless their --peers or --join lists a running member";
 
 test.each([
   [KEEPS, [removed, empty()]],

@@ -1,6 +1,11 @@
 /** The check that precedes a recovery, with scripted replies from the other four voters. */
 import { expect, test } from "bun:test";
-import { checkLiveMembers } from "../../../src/program/recovery/live-members";
+import { nextGeneration } from "../../../src/model/lineage";
+import {
+  checkLiveMembers,
+  findOtherClusters,
+  probeMembers,
+} from "../../../src/program/recovery/live-members";
 
 const voters = [..."abcde"].map((name, at) => ({
   ...{ id: at + 1, name },
@@ -13,15 +18,28 @@ const member = (nodeId: number, change = {}) => ({
 });
 const SILENT = { kind: "failed", reason: "no answer" };
 const REFUSING = { kind: "failed", reason: "--backup-to has a backup", mayVote: false };
-const check = (replies, mayVote = true) =>
-  checkLiveMembers(
-    { self: voters[0], mayVote, clusterId: "one", configuration },
-    async (_, { name }) => replies[name] ?? null,
-  );
+const VIEW = { self: voters[0], mayVote: true, clusterId: "one", configuration };
+const probe = (replies) => probeMembers(VIEW, async (_, { name }) => replies[name] ?? null);
+const check = async (replies, mayVote = true) =>
+  checkLiveMembers({ ...VIEW, mayVote }, await probe(replies));
+const SUCCESSOR = nextGeneration("one", "1".repeat(12));
+
+test("names other clusters, also if only a peer has reached them", async () => {
+  const others = async (replies) => findOtherClusters(VIEW, await probe(replies));
+  const two = { clusterId: "two" };
+  expect(await others({ b: member(2, two), c: member(3, two), d: member(4) })).toEqual([
+    expect.stringContaining("another cluster, two, answers at b:1 and c:1"),
+  ]);
+  const exclusion = { address: "e:1", successor: SUCCESSOR };
+  expect(await others({ b: { kind: "removed", clusterId: "one", exclusion } })).toEqual([
+    expect.stringContaining(`cluster ${SUCCESSOR} at e:1`),
+  ]);
+});
 
 test.each([
   [{ b: member(9, { hasLeader: true }) }, "still has a leader, according to node b at b:1"],
   [{ b: member(2), c: member(3) }, "node b at b:1 and node c at c:1 are a majority"],
+  [{ b: member(2, { hasLeader: true, clusterId: SUCCESSOR }) }, "keep this node stopped"],
   [{ b: member(2), c: SILENT }, "the state of node c at c:1 (no answer) is unknown"],
 ])("warns of a cluster that may have a quorum (%#)", async (replies, warning) => {
   expect(await check(replies)).toContain(warning);

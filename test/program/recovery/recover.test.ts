@@ -341,6 +341,8 @@ describe("the recovery plan", () => {
       "warning: never start nodes 2 and 3 again with the old data: this cluster rejects them as " +
         "removed, and they could form a second cluster",
       "warning: the same applies to nodes that were added while this node was down",
+      expect.stringContaining("empty nodes can form a second cluster"),
+      expect.stringContaining("already recovered or restored elsewhere"),
       "warning: below command level 6, the cluster keeps its ID, so clients cannot distinguish " +
         "it from a second cluster of the lost nodes",
     ]);

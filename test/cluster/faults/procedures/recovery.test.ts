@@ -20,8 +20,12 @@ procedure("lost majority, with pinned nodes, backups and a running client", asyn
   expect(await operator.run("balsa backup verify rescue.backup")).toContain("1 key");
   await operator.stop("b");
 
+  await operator.run("rm data/b/lock");
+  const files = readdirSync(operator.path("data/b"));
   const preview = await operator.run(LOST_MAJORITY.command("balsa recover --data"), 2);
   expect(preview).toContain(`node b of cluster ${oldId}`);
+  expect(preview).toMatch(/last write, revision \d+, was at about \d{4}-/);
+  expect(readdirSync(operator.path("data/b"))).toEqual(files);
   const output = await operator.run(LOST_MAJORITY.command("data/b --yes"));
   const [, newId = ""] = /the cluster ID is now (\w+)/.exec(output) ?? [];
   // Node c starts with its old data, against the page's advice.
@@ -65,6 +69,21 @@ procedure("new addresses, also for a damaged node", async (operator) => {
   expect(await read(operator, "10.0.9.3:8080")).toBe("kept");
 });
 
+procedure("all disks are empty", async (operator) => {
+  const steps = section("recovery.md#When all disks are empty");
+  const command = (part: string) => steps.command(part).replaceAll("/mnt", operator.folder);
+  await found(operator);
+  await operator.stop("abc");
+  start(operator, "abc", `--backup-to ${operator.path("backups")}`);
+  await eventually("a backup", EVENT_MS_MAX, () => operator.run(command("backup verify")));
+  await operator.stop("abc");
+  await operator.run("rm -r data");
+  expect(await operator.run(command("backup list"))).toContain("REVISION");
+  start(operator, "abc", "", command("balsa serve").replace(/ --api \S+ --data \S+/, ""));
+  await operator.settled(apiOf("a"), "abc");
+  expect(await read(operator, apiOf("a"))).toBe("kept");
+});
+
 procedure("rival clusters", async (operator) => {
   await found(operator);
   await operator.stop("b");
@@ -76,10 +95,10 @@ procedure("rival clusters", async (operator) => {
 
   const steps = section("recovery.md#Rival clusters");
   await operator.run(steps.command("balsa backup"));
-  expect(await operator.run("balsa backup verify rival.backup")).toContain("1 key");
+  expect(await operator.run(steps.command("backup verify"))).toContain("1 key");
   await operator.stop("b", "SIGTERM");
   await operator.run(steps.command("mv "));
-  start(operator, "b");
+  operator.start("b", steps.command("balsa serve"));
   await operator.settled(apiOf("b"), "abc");
   expect(await read(operator, apiOf("b"))).toBe("kept");
 });

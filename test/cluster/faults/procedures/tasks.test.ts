@@ -82,7 +82,7 @@ procedure("leadership returns to the main site", async (operator) => {
   expect(await operator.run("balsa status")).toMatch(/ a +\w+ +80 .* c +Follower +50 /s);
 });
 
-procedure("a copy in a second site takes over", async (operator) => {
+procedure("a copy in a second site takes over, and the cluster moves back", async (operator) => {
   operator.variables.BALSA_ENDPOINTS = apiOf("a");
   await found(operator);
   await operator.run("balsa set greeting hello");
@@ -105,4 +105,28 @@ procedure("a copy in a second site takes over", async (operator) => {
   }
   await operator.settled("10.0.1.3:8080", "def");
   expect(await read(operator, "10.0.1.3:8080", "greeting")).toBe("hello");
+
+  // The old nodes boot by accident.
+  for (const name of "abc") {
+    start(operator, name);
+    await operator.logs(name, 'See "Moving back"');
+  }
+  await operator.stop("abc");
+  for (const name of "abc") expect(operator.log(name)).not.toContain("balsa recover --data");
+  expect(await operator.run("balsa recover --data data/a", 2)).toContain("keep this node stopped");
+
+  const back = section("sites.md#Moving back");
+  for (const name of "abc") {
+    const own = (part: string) => back.command(part).replace(/(--name |data\/)a\b/g, `$1${name}`);
+    await operator.run(own("mv data/a"));
+    operator.start(name, own("serve --name").replace(apiOf("a"), apiOf(name)));
+  }
+  await operator.settled(apiOf("a"), "abcdef");
+  await operator.run(back.command("members remove"));
+  await operator.settled(apiOf("a"), "abc");
+  await operator.stop("def");
+  await operator.run(back.command("mv data/copy"));
+  await operator.run(back.command("members add"));
+  operator.start("d", back.command("serve --id"));
+  expect(await read(operator, "10.0.1.1:8080")).toBe("later");
 });
