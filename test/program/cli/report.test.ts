@@ -149,6 +149,26 @@ describe("running nodes", () => {
     expect(data.failed_sources.map(({ source }) => source)).toEqual([1, 2, 3].map(urlOf));
   });
 
+  test("advises --timeout only if no node supplies records in time", async () => {
+    const advice = /^No node supplied its records within 3 s\. .* --timeout/m;
+    expect((await report(cluster("frozen", "refused", "frozen"))).err).toMatch(advice);
+    expect((await report(cluster("frozen", {}, "frozen"))).err).not.toMatch(advice);
+    expect((await report(cluster("refused", "refused", "refused"))).err).not.toMatch(advice);
+  });
+
+  test("advises --timeout if a node responds, but its journal does not arrive", async () => {
+    const cli = cluster({}, "refused", "refused");
+    const respond = scriptedNode(cli, 1) as (request: Request) => Promise<Response>;
+    const hang = ({ signal }: Request) =>
+      new Promise<Response>((_, reject) =>
+        signal.addEventListener("abort", () => reject(signal.reason)),
+      );
+    cli.network.script(urlOf(1), (request) =>
+      (request.url.includes("/transitions") ? hang : respond)(request),
+    );
+    expect((await report(cli)).err).toContain("a longer --timeout");
+  });
+
   test("writes nothing for an account without the right to inspect", async () => {
     const cli = new TestCli();
     cli.network.script(urlOf(1), () => fakeResponse(403, problem(403, "forbidden")));

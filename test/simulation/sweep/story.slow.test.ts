@@ -7,12 +7,13 @@ import { Conditions } from "../../../src/observe/conditions";
 import { Journal } from "../../../src/observe/journal";
 import { Recorder } from "../../../src/observe/recorder";
 import type { ReportData } from "../../../src/ui/report/data";
+import { membersOf } from "../../../src/ui/report/joining";
 import { writeStory } from "../../../src/ui/report/story/story";
 import { replace } from "../../checker/mutants/mutant";
 import { playIncidents } from "../../ui/report/seeded-incidents";
 
 const [first, last] = process.env.STORY_SEEDS?.split("-").map(Number) ?? [];
-const FIXED_SEEDS = [6, 10, 19, 28, 31, 34, 37, 52, 100, 118, 5001];
+const FIXED_SEEDS = [6, 10, 19, 28, 31, 34, 37, 52, 100, 118, 204, 5001];
 const seeds = first ? Array.from({ length: last - first + 1 }, (_, at) => first + at) : FIXED_SEEDS;
 const total = { incidents: 0, named: 0 };
 
@@ -50,7 +51,7 @@ const MUTANTS = [
   },
   {
     bug: "a shutdown is not recorded",
-    seed: 2,
+    seed: 4,
     caughtAs: "was killed",
     patch: () => replace<Method>(Recorder.prototype, "end", () => () => {}),
   },
@@ -77,6 +78,23 @@ function ignoreStartNumbers(data: ReportData) {
 test("the checker notices that the runs that a rollback hides are taken for downtime", () => {
   const { problems } = playIncidents(28, ignoreStartNumbers);
   expect(problems.join("\n")).toContain("writes succeeded during");
+});
+
+/** Lists every node in its own memberships, which makes a story trust a node that is joining. */
+function trustJoiningNodes(data: ReportData) {
+  const nodes = data.nodes.map((node) => {
+    const transitions = node.transitions.map((each) => {
+      if (membersOf(each)?.includes(node.id) !== false) return each;
+      return { ...each, cause: { ...each.cause, learners: [...each.cause.learners, node.id] } };
+    });
+    return { ...node, transitions };
+  });
+  return writeStory({ ...data, nodes });
+}
+
+test("the checker notices that founders are blamed after they have left", () => {
+  const { problems } = playIncidents(204, trustJoiningNodes);
+  expect(problems.join("\n")).toContain("not injected");
 });
 
 test.each(MUTANTS)("the checker notices that $bug", ({ caughtAs, patch, seed }) => {

@@ -1,6 +1,7 @@
 /** A simulated cluster under a steady writer, whose records can be collected as a report's data. */
 import { drainMicrotasks } from "bun:jsc";
 import type { Transition } from "../../../src/client/index";
+import { membershipState } from "../../../src/observe/describers/raft";
 import {
   joinSegments,
   LATEST_FILE,
@@ -14,6 +15,7 @@ import type { SimulatedNode } from "../../../src/simulation/node/node";
 import { alignJournals } from "../../../src/ui/report/collect/journal-clocks";
 import type { ReportData } from "../../../src/ui/report/data";
 import { recoverNode } from "../../checker/recovery";
+import { inspect } from "../../support/inspect";
 
 export const WRITE_INTERVAL_MS = 40;
 const CLEAN_EXIT = "this node shut down cleanly";
@@ -34,6 +36,8 @@ export class RecordedCluster {
   value = "value";
   /** While this is set, `write` only advances time. */
   isIdle = false;
+  /** Former members whose machines are gone, so that no report has their journals. */
+  readonly discarded = new Set<SimulatedNode>();
   readonly #monitors = new Map<SimulatedNode, NodeMonitor>();
   readonly #epochMs: number;
   #fromMs = 0;
@@ -107,6 +111,49 @@ export class RecordedCluster {
     return leaders.map(({ id }) => id);
   }
 
+  /** Keeps writing until `condition` holds. */
+  writeUntil(condition: () => boolean): void {
+    for (let ms = 0; !condition(); ms += WRITE_INTERVAL_MS) {
+      if (ms > 60_000) throw new Error(`not within a minute: ${condition}`);
+      this.write(WRITE_INTERVAL_MS);
+    }
+  }
+
+  /** Adds a new machine, and waits until it is a voter. */
+  grow(): SimulatedNode {
+    const { sim } = this;
+    const node = sim.cluster.addNode();
+    this.#listPeers();
+    const leader = sim.leader();
+    if (!leader.naming) sim.addMember(node).wait();
+    // A node that joins learns the cluster ID from a member, because a recovery changes it.
+    Object.assign(sim.cluster.recipe, { clusterId: inspect(leader.running).view.clusterId });
+    sim.boot(node);
+    this.writeUntil(() => {
+      const raft = node.running?.actor.raft;
+      const isVoter = raft?.configuration.voters.some(({ id }) => id === node.id);
+      return isVoter && membershipState(raft.context) === "settled";
+    });
+    return node;
+  }
+
+  /** Removes a member, and discards its machine. */
+  discard(node: SimulatedNode): void {
+    const { sim } = this;
+    const removal = sim.removeMember(node);
+    this.writeUntil(() => removal.isAnswered && (sim.cluster.leader() ?? node) !== node);
+    if (removal.error) throw new Error(`node ${node.id} was not removed: ${removal.error.code}`);
+    this.write(200);
+    if (node.running) sim.kill(node);
+    this.discarded.add(node);
+    this.#listPeers();
+  }
+
+  #listPeers(): void {
+    const peers = this.sim.nodes.filter((node) => !this.discarded.has(node));
+    for (const node of peers) node.peers = peers;
+  }
+
   /** Runs `balsa recover` on a node that is down. */
   recover(node: SimulatedNode): void {
     recoverNode(this.sim, node);
@@ -139,6 +186,7 @@ export class RecordedCluster {
       (node) => node.running !== null && !node.isPaused && !unreachable.includes(node),
     );
     const journals = this.sim.nodes.flatMap((node) => {
+      if (this.discarded.has(node)) return [];
       const responds = responding.includes(node);
       const items = responds
         ? this.#monitors.get(node).transitions({ machine: null, from: null }, 1e9).items

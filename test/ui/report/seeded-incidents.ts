@@ -68,20 +68,12 @@ class Stage {
     if (isIdle) this.cluster.write(this.random.pick([7_000, 10_000]));
   }
 
-  /** Keeps writing until `condition` holds. */
-  writeUntil(condition: () => boolean): void {
-    for (let ms = 0; !condition(); ms += WRITE_INTERVAL_MS) {
-      if (ms > 60_000) throw new Error(`not within a minute: ${condition}`);
-      this.cluster.write(WRITE_INTERVAL_MS);
-    }
-  }
-
   /** Waits until these nodes are voters, and a write has succeeded. */
   settle(nodes: Victims): void {
     const voters = () => this.sim.cluster.leader()?.running.actor.raft.configuration.voters ?? [];
-    this.writeUntil(() => nodes.every((node) => voters().some(({ id }) => id === node.id)));
+    this.cluster.writeUntil(() => nodes.every((node) => voters().some(({ id }) => id === node.id)));
     const count = this.cluster.acknowledgedMs.length;
-    this.writeUntil(() => this.cluster.acknowledgedMs.length > count + 1);
+    this.cluster.writeUntil(() => this.cluster.acknowledgedMs.length > count + 1);
   }
 }
 
@@ -122,7 +114,7 @@ const replacing =
       const injection = stage.note([kind, "disk_replaced"], [{ id } as SimulatedNode], Infinity);
       Object.assign(injection, { never: kind === "damaged" ? "empty" : "damaged" });
       boot();
-      stage.writeUntil(() => node.running !== null);
+      stage.cluster.writeUntil(() => node.running !== null);
       Object.assign(injection, { from: [injection.from[0], stage.cluster.nowMs] });
       // Without the records of its peers, only its promotion is known.
       stage.note([kind, "membership"], [node], Number.POSITIVE_INFINITY);
@@ -177,7 +169,7 @@ const ANY_VICTIMS: Readonly<Record<string, Fault>> = {
     stage.note(["slow_disk"], victims, 2 * WRITE_INTERVAL_MS);
     for (const { disk } of victims)
       disk.syncDelayMs = () => Math.max(0, endMs - stage.cluster.nowMs);
-    return () => stage.writeUntil(() => stage.cluster.nowMs >= endMs);
+    return () => stage.cluster.writeUntil(() => stage.cluster.nowMs >= endMs);
   },
 };
 
@@ -263,6 +255,27 @@ const recovery: Fault = (stage, [survivor]) => {
   };
 };
 
+/** Moves the cluster to new machines, one at a time. The founders' journals are lost. */
+function replaceFounders(stage: Stage): void {
+  const { cluster, random } = stage;
+  const noteSince = (fromMs: number, kinds: Injection["kinds"], nodes: Victims, leader: number) =>
+    Object.assign(stage.note(kinds, nodes), { from: [fromMs, cluster.nowMs], leaders: [leader] });
+  const founders = [...stage.members];
+  while (founders.length > 0) {
+    const [founder] = founders.splice(founders.indexOf(random.pick(founders)), 1);
+    const [fromMs, leader] = [cluster.nowMs, stage.sim.leader().id];
+    const successor = cluster.grow();
+    cluster.discard(founder);
+    noteSince(fromMs, ["membership"], [founder, successor], leader);
+    if (founder.id === leader) noteSince(fromMs, ["transfer"], [founder], leader);
+    cluster.write(random.pick([200, 1_200]));
+  }
+  stage.beginRepairs();
+  for (const each of stage.injections) each.toMs = cluster.nowMs;
+  stage.hidden.push([0, cluster.nowMs]);
+  cluster.write(1_200);
+}
+
 export interface Verdict {
   /** The false statements and omissions, each with its story. */
   readonly problems: readonly string[];
@@ -313,7 +326,12 @@ export function playIncidents(
   // Only the journals of its peers reveal that a node's clock changed while it was down.
   const collect = (isRead: boolean) =>
     cluster.collect({ readsDirectories: isRead || stage.hasChangedClock });
-  for (let episode = 1; episode <= 3; episode++) {
+  const isMoved = size === 3 && new Seeded(`machines ${seed}`).pick([false, false, true]);
+  if (isMoved) {
+    played.push("replacement of the founders");
+    replaceFounders(stage);
+  }
+  for (let episode = isMoved ? 2 : 1; episode <= 3; episode++) {
     const { members } = stage;
     const faults = {
       ...ANY_VICTIMS,

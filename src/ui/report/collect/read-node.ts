@@ -41,6 +41,8 @@ export interface Contact extends Pick<NodeRecords, "id" | "status" | "settings" 
 /** A contact with the node's records. Their times are still on its own clock. */
 export interface NodeReading extends Contact, Responses, Pick<NodeRecords, "transitions"> {
   readonly clock: NodeClock;
+  /** The errors of the requests for its records. */
+  readonly errors: readonly ClientError[];
 }
 
 export interface FailedReading {
@@ -56,6 +58,7 @@ const PAGES_MAX = 16;
 /** Sends requests to one node, and notes those that fail. */
 class Requests {
   readonly omissions: Omission[] = [];
+  readonly errors: ClientError[] = [];
   readonly options: CallOptions;
 
   constructor(
@@ -74,6 +77,7 @@ class Requests {
   async read<Result>(part: string, call: Promise<Result>): Promise<Result | null> {
     const result = await this.attempt(call);
     if (!isClientError(result)) return result;
+    this.errors.push(result);
     this.omissions.push({ part, reason: describeRefusal(result) });
     return null;
   }
@@ -148,6 +152,7 @@ export async function readRecords(contact: Contact, network: Network): Promise<N
     load,
     transitions,
     clock: { ...measureClock(...samples), anchor: machines },
+    errors: requests.errors,
     omissions: [...contact.omissions, ...requests.omissions],
     isMixed: contact.isMixed || hasOtherNode(id, [machines, why, live, load, transitions.at(-1)]),
   };

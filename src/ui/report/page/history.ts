@@ -12,6 +12,7 @@ import {
 } from "../../dashboard/view/transitions";
 import { causeOf, pauseMsOf } from "../causes";
 import type { NodeRecords } from "../data";
+import { findJoining, membersOf } from "../joining";
 import { findNames } from "../names";
 import { findGaps, isExit, isStart, type Run, splitRuns } from "../runs";
 
@@ -32,10 +33,8 @@ const REMOVED = "removed";
 const replacedId = (one: Transition): number | undefined => causeOf(one, "replaced")?.node;
 
 /** The members that a transition has, if it records a committed membership. */
-function committedIds(one: Transition): readonly number[] {
-  const members = one.to === "settled" ? causeOf(one, "members") : null;
-  return members ? [...members.nodes, ...members.learners] : [];
-}
+const committedIds = (one: Transition): readonly number[] =>
+  (one.to === "settled" && membersOf(one)) || [];
 
 /** Returns when a node was first seen to be no longer a member, or undefined if it still is. */
 function removedMs(id: number, all: readonly Transition[]): number | undefined {
@@ -53,9 +52,11 @@ export function withFormerMembers(
   { fromMs }: Interval,
 ): readonly NodeRecords[] {
   const names = findNames(nodes);
+  const replayed = new Set(nodes.flatMap(({ transitions }) => findJoining(transitions)?.replayed));
+  const listed = new Set(all.filter((one) => !replayed.has(one)).flatMap(committedIds));
   const former = new Set([
     ...all.flatMap((one) => (one.wall_ms >= fromMs && replacedId(one)) || []),
-    ...[...new Set(all.flatMap(committedIds))].filter((id) => (removedMs(id, all) ?? 0) > fromMs),
+    ...[...listed].filter((id) => (removedMs(id, all) ?? 0) > fromMs),
   ]);
   for (const { id } of nodes) former.delete(id);
   const added = [...former].map((id) => ({ ...NO_RECORDS, id, name: names.get(id) ?? null }));

@@ -90,7 +90,7 @@ export function findLostLinks(records: Records): readonly LostLink[] {
     const pauses = findPauses(records, node);
     const peers = [...new Set(records.of(node, "link").map(peerOf))];
     return peers.flatMap((peer) =>
-      records.spans(node, `link/${peer}`, isDown).map((span) => {
+      records.linkSpans(node, peer, isDown).map((span) => {
         const { first, fromMs: atMs, inside, left, toMs } = span;
         const silentMs = causeOf(first, "silent")?.ms;
         const notListeningMs =

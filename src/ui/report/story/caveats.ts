@@ -3,8 +3,8 @@ import { duration } from "../../../base/wording";
 import { FLAPPING } from "../../../model/conditions";
 import { isNotable, type NodeRecords } from "../data";
 import { findGaps, splitRuns } from "../runs";
-import { formatTime, overlaps } from "./moments";
-import { byPosition, type Records } from "./records";
+import { formatTime, NEVER_MS, overlaps } from "./moments";
+import type { Records } from "./records";
 
 export function findCaveats(records: Records): readonly string[] {
   const { failed_sources, nodes, unverified_sources } = records.data;
@@ -28,10 +28,7 @@ export function findCaveats(records: Records): readonly string[] {
   ];
 }
 
-function isMember(id: number, { memberships }: Records): boolean {
-  const newest = memberships.toSorted(byPosition).at(-1);
-  return newest === undefined || [...newest.voters, ...newest.learners].includes(id);
-}
+const isMember = (id: number, records: Records): boolean => records.leftMs(id) === NEVER_MS;
 
 function aboutJournal(
   { id, omissions, responded, transitions }: NodeRecords,

@@ -52,7 +52,7 @@ export function endByCommit({ end, start }: Stretch, commits: readonly Moment[])
 /** Returns the periods in which a peer found nothing listening on a node's port. */
 export const findNotListening = (records: Records, id: number): readonly Period[] =>
   records.ids
-    .flatMap((peer) => records.spans(peer, `link/${id}`, (to) => to === "backoff"))
+    .flatMap((peer) => records.linkSpans(peer, id, (to) => to === "backoff"))
     .flatMap(({ inside, toMs }) =>
       inside.flatMap((each, at) =>
         causeOf(each, "not_listening")

@@ -13,7 +13,7 @@ import {
   instant,
   NEVER_MS,
 } from "./moments";
-import { byPosition, type Records } from "./records";
+import { byPosition, type Membership, type Records } from "./records";
 
 export interface MemberChange {
   readonly node: number;
@@ -43,18 +43,19 @@ export function findMemberChanges(records: Records): readonly MemberChange[] {
     ...new Map(committed.map((each) => [`${each.history} ${each.index}`, each])).values(),
   ];
   return entries.sort(byPosition).flatMap((entry, at) => {
-    const [{ history, index, learners, voters }, before] = [entry, entries[at - 1]];
+    const { history, index, learners, voters } = entry;
+    const before = entries[at - 1] ?? inferPrevious(records, entry);
     const copies = memberships
       .filter((each) => byPosition(each, entry) === 0 && `${each.voters}` === `${voters}`)
       .map(({ record }) => record);
     const [record] = copies;
-    if (before === undefined || record === undefined) return [];
+    if (record === undefined) return [];
     const isRecovery = history > before.history;
     // A node that starts reports its membership, which does not date the change.
     if (record.from === null && !isRecovery) return [];
     const facts = { index, isRecovery, isDated: copies.some((one) => records.isByLeader(one)) };
     const was = [...before.voters, ...before.learners];
-    // A new member replays the entries from before its time.
+    // A new member does not know what changed before its time.
     if (!was.includes(record.node)) return [];
     const changed = (
       change: MemberChange["change"],
@@ -76,6 +77,28 @@ export function findMemberChanges(records: Records): readonly MemberChange[] {
     ];
   });
 }
+
+/** The oldest retained membership shows a change only by the nodes that joined with it. */
+function inferPrevious(records: Records, entry: Membership): Membership {
+  const added = entry.learners.filter((id) => records.joinedIndex(id) === entry.index);
+  const replaced = added
+    .flatMap((id) => records.all(`member/${id}`))
+    .flatMap((each) => causeOf(each, "replaced")?.node ?? []);
+  return {
+    ...entry,
+    voters: [...new Set([...entry.voters, ...replaced])],
+    learners: entry.learners.filter((id) => !added.includes(id)),
+  };
+}
+
+/** Returns when a node was removed at the latest, or `NEVER_MS` if it is a member. */
+export const findRemovedMs = (
+  records: Records,
+  changes: readonly MemberChange[],
+  id: number,
+): number =>
+  changes.find(({ change, node }) => node === id && change === "removed")?.atMs ??
+  records.leftMs(id);
 
 export function describeMembers(
   records: Records,

@@ -4,6 +4,7 @@ import type { Transition } from "../../../client/index";
 import type { Voice } from "../../../model/causes";
 import { causeOf } from "../causes";
 import type { ReportData } from "../data";
+import { findJoining, type Joining, membersOf } from "../joining";
 import { findNames } from "../names";
 import { isContinuous, isExit, isStart, splitRuns } from "../runs";
 import { NEVER_MS, type Period } from "./moments";
@@ -53,11 +54,12 @@ export class Records {
   readonly endMs: number;
   /** The largest error in the difference of two times that two nodes recorded. */
   readonly clockErrorMs: number;
-  /** Oldest first. */
+  /** Oldest first, without those that a joining node replayed. */
   readonly memberships: readonly Membership[];
   /** The first start after each `balsa recover`, oldest first. */
   readonly recoveries: readonly Transition[];
   readonly #runs = new Map<number, readonly Run[]>();
+  readonly #joinings = new Map<number, Joining | null>();
   readonly #names: ReadonlyMap<number, string>;
 
   constructor(readonly data: ReportData) {
@@ -73,6 +75,7 @@ export class Records {
       );
       const own = transitions.filter(({ wall_ms }) => wall_ms < (removal?.wall_ms ?? NEVER_MS));
       this.#runs.set(id, readRuns(own, responded));
+      this.#joinings.set(id, findJoining(own));
     }
     const errorsMs = nodes.map(({ clock, corrections }) => {
       const recent = corrections.filter(({ until_ms }) => until_ms >= from_ms);
@@ -89,10 +92,10 @@ export class Records {
     this.clockErrorMs = 2 * Math.max(0, ...errorsMs);
     this.#names = findNames(nodes);
     this.memberships = this.all("membership").flatMap((record) => {
+      if (this.#joinings.get(record.node)?.replayed.includes(record)) return [];
       const { learners = [], nodes: voters = [] } = causeOf(record, "members") ?? {};
       const index = record.index ?? 0;
-      // A node that joins after a recovery also begins with the founding members.
-      const position = { history: index === 0 ? 0 : this.historyAt(record.wall_ms), index };
+      const position = { history: this.historyAt(record.wall_ms), index };
       return voters.length > 0 ? [{ record, ...position, voters, learners }] : [];
     });
   }
@@ -171,6 +174,48 @@ export class Records {
       close(null);
       return spans;
     });
+  }
+
+  /** Like `spans` for a link, without the failed attempts of a node that was still joining. */
+  linkSpans(node: number, peer: number, matches: (state: string) => boolean): readonly Span[] {
+    const spans = this.spans(node, `link/${peer}`, matches);
+    const listed = this.#joinings.get(node)?.listed;
+    if (listed === undefined) return spans;
+    const listedMs = listed?.wall_ms ?? NEVER_MS;
+    return spans.flatMap((span) => {
+      if (span.fromMs > listedMs || span.first.from === "open") return [span];
+      if (span.toMs <= listedMs || !membersOf(listed)?.includes(peer)) return [];
+      // The peer is a member that is still unreachable. It was right to refuse an unknown node.
+      const inside = span.inside.filter(
+        ({ to, wall_ms }) => to !== "refused" || wall_ms > listedMs,
+      );
+      return [{ ...span, inside, fromMs: listedMs }];
+    });
+  }
+
+  /** Returns the index of the membership with which a node's journal shows it to have joined. */
+  joinedIndex(id: number): number | null {
+    return this.#joinings.get(id)?.listed?.index ?? null;
+  }
+
+  /**
+   * Returns the time by which a node is known to have left, even if the records do not show its
+   * removal. It is `NEVER_MS` for a member.
+   */
+  leftMs(id: number): number {
+    if (this.data.members?.members.some((member) => member.id === id)) return NEVER_MS;
+    const listings = this.memberships.filter(({ record }) => membersOf(record)?.includes(id));
+    const last = listings.toSorted(byPosition).at(-1);
+    // A membership from before a node's time also omits it.
+    const first = listings[0]?.record ?? this.all(`link/${id}`)[0];
+    const sinceMs = first?.wall_ms ?? this.runs(id)[0]?.fromMs ?? NEVER_MS;
+    const omission = this.memberships.find(
+      (each) =>
+        each.record.to === "settled" &&
+        each.record.wall_ms >= sinceMs &&
+        (last === undefined || byPosition(each, last) > 0),
+    );
+    return omission?.record.wall_ms ?? NEVER_MS;
   }
 
   /** Returns the voters of the newest membership that any node had at a time. */

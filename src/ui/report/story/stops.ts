@@ -2,13 +2,14 @@
 import type { Absence } from "./absences";
 import type { Fault } from "./faults";
 import { subjectOf, type Tenure } from "./leaders";
-import type { MemberChange } from "./members";
+import { findRemovedMs, type MemberChange } from "./members";
 import {
   around,
   ascending,
   cover,
   formatMoment,
   formatTime,
+  formatUpperBound,
   NEVER_MS,
   onsetOf,
   overlaps,
@@ -49,7 +50,7 @@ export function describeStops(
 ): readonly Fault[] {
   const removalOf = ({ node }: Absence): MemberChange | undefined =>
     changes.find((each) => each.node === node && each.change === "removed");
-  const removedMs = (absence: Absence): number => removalOf(absence)?.atMs ?? NEVER_MS;
+  const removedMs = ({ node }: Absence): number => findRemovedMs(records, changes, node);
   const describeReturn = (absence: Absence): string => {
     const { ending, toMs } = absence;
     const removal = removalOf(absence);
@@ -59,6 +60,8 @@ export function describeStops(
       const event = removal.isRecovery ? "recovery" : change;
       return `had no recorded return before the ${event} at ${formatTime(removal.atMs)}`;
     }
+    if (removedMs(absence) < toMs)
+      return `had no recorded return, and had left by ${formatUpperBound(removedMs(absence))}`;
     if (toMs === NEVER_MS) return "had no recorded return";
     if (ending === "gap") return "ran again at a time that the records do not show";
     return `${ending}${ending === "resumed" ? "" : " again"} at ${formatTime(toMs)}`;
