@@ -31,6 +31,8 @@ export interface LinkStatus {
   /** The API address that the peer advertised, or null before its first handshake. */
   readonly apiAddress: Address | null;
   readonly refusal: Refusal | null;
+  /** Whether this node made `refusal`, which then describes the node that answered. */
+  readonly isOwnRefusal?: boolean;
   /** The times from a ping to its pong. Absent if the transport sends no pings. */
   readonly roundTrips?: Histogram;
   /** The median of the recent round trips, if there are enough. */

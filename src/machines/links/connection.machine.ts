@@ -48,6 +48,8 @@ export interface ConnectionContext {
   /** Human-readable reason why the link is down. Null if it is open or has not failed yet. */
   readonly reason: string | null;
   readonly refusal: Refusal | null;
+  /** The side that made the latest refusal. */
+  readonly refusedBy?: HandshakeRefusal["by"];
 }
 
 export interface ConnectionInput {
@@ -126,7 +128,7 @@ const connectionSetup = setup({
     })),
     noteRefusal: assign(({ event }) => {
       assertEvent(event, "greeting.refused");
-      return { reason: event.refusal.detail, refusal: event.refusal };
+      return { reason: event.refusal.detail, refusal: event.refusal, refusedBy: event.by };
     }),
     forgetReason: assign({ reason: null, refusal: null }),
     noteStop: assign({ reason: "this node is stopping" }),

@@ -72,6 +72,7 @@ describe("handshakes", () => {
     shared.clock.advance(100);
     expect(one.link(2)).toMatchObject({
       refusal: { code: "wrong_target", detail: "at node-2:9080 is node 3, not node 2" },
+      isOwnRefusal: true,
     });
   });
 

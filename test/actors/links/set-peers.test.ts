@@ -279,6 +279,7 @@ describe("a node that is no longer accepted", () => {
     shared.clock.advance(100);
     expect(one.eventLog).toEqual(["refused by 2: removed"]);
     expect(one.link(2)).toMatchObject({ reason: removed.detail, refusal: removed });
+    expect(one.link(2)).toMatchObject({ isOwnRefusal: false });
   });
 
   test("is refused on its next handshake after a disconnect", async () => {
