@@ -68,6 +68,12 @@ describe("after an idle cluster has replaced every founder", () => {
     expect(outages[0].max_ms).toBeLessThan(1_000);
   });
 
+  test("the summary says that the records begin after the cluster did", () => {
+    expect(writeStory({ ...data, from_ms: 0 }).sentences[0]).toContain("nothing earlier is known");
+    const recent = writeStory({ ...data, from_ms: transferMs });
+    expect(recent.sentences[0]).not.toContain("nothing earlier is known");
+  });
+
   test("no founder is blamed wherever the oldest retained record is", () => {
     for (const node of data.nodes) {
       for (const { seq } of node.transitions) {
@@ -100,6 +106,19 @@ test("a healthy leader is not blamed for the founder whose name it has", () => {
   const { incidents, sentences } = writeStory({ ...cluster.collect(), from_ms });
   expect(incidents.map(({ text }) => text)).toEqual([]);
   expect(sentences[0]).toContain(`Node ${sim.leader().name} was the leader throughout`);
+});
+
+test("removing two leaders in a row explains the elections without their journals", () => {
+  const cluster = new RecordedCluster({ nodes: 5 });
+  cluster.write(1_000);
+  expect(writeStory({ ...cluster.collect(), from_ms: 0 }).sentences[0]).not.toContain("earlier is");
+  for (const _ of [1, 2]) {
+    cluster.discard(cluster.sim.leader());
+    cluster.write(1_000);
+  }
+  const { incidents } = writeStory(cluster.collect());
+  expect(incidents.map(({ kind }) => kind)).toEqual(["membership"]);
+  expect(incidents[0].outages).toHaveLength(2);
 });
 
 test("a member that is down while a node joins is reported from that node's journal", () => {

@@ -160,7 +160,7 @@ function summarize(
   return [
     causes,
     ...effects,
-    ...unled,
+    ...(unled.length > 0 ? unled : describeLateRecords(records)),
     ...(isUnaffected ? ["the records show no outage of writes"] : []),
     ...(isBrief ? found.flatMap(({ fault }) => fault.localEffect ?? []) : []),
     ...(isComplete ? [] : [doubt]),
@@ -177,6 +177,14 @@ function describeBeginning(
   if (found.every(({ fault }) => fault.fromMs >= first.start.earliestMs)) return [];
   const [begin, led] = [beginMs, first.fromMs].map((atMs) => formatInWindow(atMs, data));
   return [`the records begin at ${begin}, and show no leader before ${led}`];
+}
+
+/** If every node with records joined during the window, the cluster is older than its records. */
+function describeLateRecords(records: Records): readonly string[] {
+  const { beginMs, data, ids } = records;
+  const haveJoined = ids.every((id) => records.runs(id).length === 0 || records.joinedIndex(id));
+  if (!haveJoined || beginMs <= data.from_ms) return [];
+  return [`the records begin at ${formatInWindow(beginMs, data)}, so nothing earlier is known`];
 }
 
 function describeQuiet(
