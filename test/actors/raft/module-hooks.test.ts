@@ -1,5 +1,6 @@
 /** A node calls each hook on every module that has it: once, and in the documented order. */
 import { beforeAll, expect, test } from "bun:test";
+import { HELD_BYTES_MAX } from "../../../src/machines/raft/snapshots";
 import { simulate } from "../../../src/simulation";
 import { inspect } from "../../support/inspect";
 
@@ -52,8 +53,10 @@ beforeAll(() => {
   sim.run(100);
   sim.boot(other);
   sim.isolate(follower);
+  // More than the leader retains for a follower whose link has not timed out yet.
+  const large = "v".repeat(HELD_BYTES_MAX / 8);
   while (inspect(leader).context.log.baseIndex <= inspect(follower).context.log.lastIndex + 10) {
-    for (let count = 0; count < 10; count++) sim.set("key", "value", { on: leader }).wait();
+    for (let count = 0; count < 10; count++) sim.set("key", large, { on: leader }).wait();
     sim.takeSnapshot(leader).wait();
   }
   sim.heal();

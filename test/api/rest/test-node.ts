@@ -380,16 +380,19 @@ export class TestNode {
 
   #countPinnedCopies(): void {
     const { projection } = this;
-    const cut = projection.openView.bind(projection);
-    projection.openView = (...args) => {
-      const copy = cut(...args);
-      const release = copy.release.bind(copy);
-      this.pinnedCopies++;
-      copy.release = () => {
-        this.pinnedCopies--;
-        release();
+    const counted =
+      <Args extends unknown[], View extends { release(): void }>(open: (...args: Args) => View) =>
+      (...args: Args): View => {
+        const copy = open(...args);
+        const release = copy.release.bind(copy);
+        this.pinnedCopies++;
+        copy.release = () => {
+          this.pinnedCopies--;
+          release();
+        };
+        return copy;
       };
-      return copy;
-    };
+    projection.openView = counted(projection.openView.bind(projection));
+    projection.openBackupView = counted(projection.openBackupView.bind(projection));
   }
 }

@@ -125,7 +125,7 @@ async function expectDurable(node: TestNode): Promise<void> {
   const file = sourceOf(new Uint8Array(Buffer.concat([...backup.chunks])));
   backup.release();
   const loaded = loadSnapshot({ file, expected: {}, makeProjection: () => new KvProjection() });
-  expect(loaded.state.contentHash).toBe(contentHash);
+  expect(digestOf(loaded.state)).toEqual(items);
   const rig = new SnapshotRig({ restoreFrom: file, resolveClusterId: () => "c".repeat(32) });
   expect(digestOf(rig.open().projection)).toEqual(items);
 
