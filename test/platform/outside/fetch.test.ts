@@ -54,7 +54,7 @@ test("leaves the server's name to the proxy of the environment", async () => {
   expect(stdout).toContain("s3.invalid/a");
 });
 
-test("sends a Windows user to the proxy, and never prints credentials", async () => {
+test("sends unencoded credentials to the proxy, and never prints them", async () => {
   using proxy = Bun.serve({
     hostname: "127.0.0.1",
     port: 0,
@@ -70,6 +70,7 @@ test("sends a Windows user to the proxy, and never prints credentials", async ()
     return (await runProgram([process.execPath, "-e", program], { cwd: projectRoot, env })).stdout;
   };
   expect(await send("CORP\\ann:secret")).toContain("CORP\\ann:secret");
+  expect(await send("ann:5%z%40%ab%")).toContain("ann:5%z@\xab%");
   const message = await send("ann:secret#1");
   expect(message).toContain("is not a valid URL");
   expect(message).not.toContain("secret");
