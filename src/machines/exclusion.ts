@@ -43,14 +43,17 @@ export function findExclusion(
   return found.find(({ successor }) => successor !== null) ?? found[0] ?? null;
 }
 
+/** A node cannot distinguish a failover from a mistaken recovery, so the operator must choose. */
 export function describeExclusion({ address, successor }: Exclusion): string {
   const advice =
-    "keep this node stopped and keep its data, which may have writes that the recovery lost. Do " +
-    `not recover or restore it; ${EMPTY_NODES_WARNING}. See "Moving back" in ` +
-    'docs/operations/sites.md, or "Rival clusters" in recovery.md if the recovery was a mistake';
+    "this side may have newer writes, so choose a side before you stop or empty any node. If the " +
+    'recovery was a mistake, or if you are unsure, follow "Rival clusters" in ' +
+    "docs/operations/recovery.md. If you choose the recovered side, as after a failover, keep " +
+    "this node stopped and keep its data. Do not recover or restore it; " +
+    `${EMPTY_NODES_WARNING}. See "Moving back" in docs/operations/sites.md`;
   // Releases up to 0.6.0 do not say why they refuse a node as removed.
   return successor === null
     ? `the cluster has continued with other members, according to the node at ${address}: start ` +
         `them and list them in --peers. If that node was recovered, ${advice}`
-    : `a recovery has replaced this cluster with cluster ${successor} at ${address}: ${advice}`;
+    : `a recovery has split cluster ${successor} at ${address} from this one: ${advice}`;
 }

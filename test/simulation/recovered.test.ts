@@ -1,7 +1,7 @@
 /** `balsa recover` on the wrong node. */
 import { expect, test } from "bun:test";
 import { simulate } from "../../src/simulation/cluster/simulation";
-import { playFailover, playRecovery, recoverNode } from "../checker/recovery";
+import { Fork, playFailover, playRecovery, recoverNode } from "../checker/recovery";
 
 for (const streams of [false, true])
   test(`recovering one stale node does not disrupt a live majority (streams: ${streams})`, () => {
@@ -21,6 +21,26 @@ for (const streams of [false, true])
 
 test("old nodes that boot after a failover name the recovery, and advise no other", () => {
   expect(() => playFailover("1")).not.toThrow();
+});
+
+test("an old node that joins the recovered cluster warns of the writes in its old files", () => {
+  const fork = new Fork("1", true);
+  const { old, recovered, sim } = fork;
+  const [[returning], [survivor]] = [old, recovered];
+  const warnings: string[] = [];
+  Object.assign(sim.cluster.recipe, {
+    onLogLine(node, level, message) {
+      if (node === returning && level === "warn") warnings.push(message);
+    },
+  });
+  for (const node of sim.nodes) sim.kill(node);
+  recoverNode(sim, survivor);
+  sim.boot(survivor);
+  fork.write(recovered, "recovered");
+  sim.boot(returning);
+  fork.write([survivor, returning], "joined");
+  expect(returning.disk.has("removed-identity.balsa")).toBe(true);
+  expect(warnings.join("\n")).toMatch(/removed-\*.*may hold writes that the recovered cluster/);
 });
 
 test.each([

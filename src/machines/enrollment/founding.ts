@@ -8,6 +8,7 @@ import type { ListedPeer } from "../../model/enrollment";
 import type { Configuration, NodeId } from "../../model/types";
 import { findExclusion } from "../exclusion";
 import { findLostMajority } from "../lost-majority";
+import { relation } from "../relation";
 import {
   type Admission,
   type Applicant,
@@ -107,6 +108,15 @@ function findObstacle(applicant: Applicant): WaitReason {
   if (spansRecovery(members)) return { kind: "split_by_recovery" };
   if (members.some(({ reply }) => reply.hasLeader)) return { kind: "several_clusters" };
   const [best] = members.toSorted((a, b) => b.reply.committedIndex - a.reply.committedIndex);
+  // Advice for a recovered cluster without a leader would read as advice for this node's old one.
+  if (best && formerCluster && relation(formerCluster, best.reply.clusterId) === "successor") {
+    const exclusion = { address: best.address, successor: best.reply.clusterId };
+    return { kind: "left_behind", exclusion };
+  }
+  // The survey lacks this node's own evidence if it cannot reach its listed address.
+  if (applicant.exclusion?.successor) {
+    return { kind: "left_behind", exclusion: applicant.exclusion };
+  }
   const exclusion = findExclusion(best?.reply ?? formerCluster ?? pinnedCluster, survey);
   // Without a member, only a recovery or this node's own removal explains the wait.
   if (exclusion && (best || exclusion.successor !== null || applicant.exclusion)) {

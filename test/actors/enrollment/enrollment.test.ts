@@ -126,7 +126,10 @@ test("a node that was removed in its absence sets its data aside and joins again
   expect([askState(), enrollment.onNodeRemoved()]).toEqual(["removed", false]);
   peer.learners = [];
   startPeer();
-  expect(within(1000)).toEqual(joined(4));
+  expect(within(1000)).toEqual([
+    expect.stringMatching(/^warn: .*old files as .*removed-/),
+    ...joined(4),
+  ]);
   expect(files.list()).toEqual([`removed-${IDENTITY_FILE}`]);
 });
 

@@ -52,6 +52,11 @@ const PEERS = {
     member({ hasLeader: false }),
     { kind: "removed", clusterId: OWN, exclusion: { address: "z", successor: OTHER } },
   ],
+  "a recovered cluster without a leader": [
+    EMPTY,
+    member({ clusterId: nextGeneration(OWN, OTHER), hasLeader: false }),
+    DOWN,
+  ],
   "another cluster": [EMPTY, member({ clusterId: OTHER }), DOWN],
   "two clusters": [EMPTY, member(), member({ clusterId: OTHER })],
   "both sides of a recovery": [EMPTY, member(), member({ clusterId: nextGeneration(OWN, OTHER) })],
@@ -116,6 +121,8 @@ const TABLE = [
   ["empty, pinned, removed, damaged", "a cluster without a leader", "any", "no_leader"],
   ["restoring, balsa restore", "a cluster without a leader", "any", "data_remains"],
   ["any", "a cluster that a recovery has left behind", "any", "left_behind"],
+  ["removed, damaged", "a recovered cluster without a leader", "any", "left_behind"],
+  ["empty, pinned", "a recovered cluster without a leader", "any", "no_leader"],
   ["empty, restoring, balsa restore", "two clusters", "any", "several_clusters"],
   ["any", "both sides of a recovery", "any", "split_by_recovery"],
   ["removed", "all empty, one unreachable, another cluster", "any", "removed"],
@@ -151,7 +158,7 @@ test.each(TABLE)("%s | %s | %s | %s", (nodes, peers, backups, expected) => {
 
 test("the table has every reason to wait, and the manual quotes each one's message", () => {
   const rows = TABLE.filter((row) => WAIT_REASONS.includes(row[3]));
-  expect(rows.map((row) => row[3]).toSorted()).toEqual(WAIT_REASONS.toSorted());
+  expect(new Set(rows.map((row) => row[3]))).toEqual(new Set(WAIT_REASONS));
   const messages = rows
     .flatMap(applicantsOf)
     .map((applicant) => describeWait(decide(applicant).reason, applicant));
@@ -201,3 +208,11 @@ test.each([null, { ...FILE, checksum: 2 ** 32 - 1 }, { kind: "unreadable", reaso
     expect(decodeInquiryReply(bytes).backup ?? null).toEqual(backup);
   },
 );
+
+test("a node that a recovery has removed offers a choice of sides, and no other recovery", () => {
+  const node = { ...NODES.removed, exclusion: { address: "z", successor: OTHER } };
+  const applicant = applicantOf(node, [DOWN, member({ hasLeader: false }), DOWN]);
+  const message = describeWait(decide(applicant).reason, applicant);
+  expect(message).toMatch(/newer writes, so choose a side.*Rival clusters.*keep this node stopped/);
+  expect(message).not.toContain("balsa recover");
+});
