@@ -1,7 +1,8 @@
 /** Runs the examples in the client's JSDoc, and checks that every call has one. */
 import { beforeEach, describe, expect, test } from "bun:test";
 import { readdirSync } from "node:fs";
-import { type Client, createClient } from "../../src/client";
+import { z } from "zod";
+import { asStored, type Client, createClient } from "../../src/client";
 import { testApi } from "../api/rest/test-api";
 import { readPage } from "../support/markdown";
 import { runCode, serveEachTest } from "./example-runner";
@@ -62,7 +63,7 @@ describe("the client's JSDoc", () => {
     const log = () => {
       if (isLoop) throw "stopped";
     };
-    const scope = { createClient, console: { log }, Bun: { write: () => {} } };
+    const scope = { asStored, createClient, z, console: { log }, Bun: { write: () => {} } };
     const outcome = await runCode(client, `${code}\nreturn "finished";`, scope).catch(
       (error) => error,
     );
