@@ -47,7 +47,7 @@ function cutThrough(context: RaftContext, baseIndex: LogIndex, snapshot: Snapsho
 export const HELD_BYTES_MAX = 1024 * 1024;
 
 /**
- * Deviation: the leader retains entries that a connected peer still needs, because a busy cluster
+ * Deviation: the leader retains entries that a responsive peer still needs, because a busy cluster
  * would otherwise send it one snapshot after another. Above the limit it compacts anyway, because
  * the snapshot is then cheaper to send. If a link carries twice the rate of the writes, the log
  * grows by half a snapshot during a transfer, which leaves the other half for loading it.
@@ -57,13 +57,16 @@ function baseIndexFor(context: RaftContext, event: On<"snapshot.published">): Lo
   const { baseIndex, snapshot } = event;
   if (leadership === null) return baseIndex;
   const bytesMax = HELD_BYTES_MAX + snapshot.byteLength;
-  // On a slow link, several quorum checks can pass between two replies.
-  const isConnected = ({ peer, state, transfer }: Progress): boolean =>
-    state === "replicate" || transfer !== null || leadership.responded.has(peer);
+  const { responded, respondedBefore } = leadership;
+  // Every quorum check empties `responded`, so it can lack a peer that replies all the time.
+  const isResponsive = ({ peer, state, transfer }: Progress): boolean =>
+    transfer !== null ||
+    responded.has(peer) ||
+    (state === "replicate" && respondedBefore.has(peer));
   const canRetain = (index: LogIndex): boolean =>
     index >= log.baseIndex && bytesBetween(log, indexPlus(index, 1), baseIndex) <= bytesMax;
   const needed = [...leadership.progress.values()]
-    .filter(isConnected)
+    .filter(isResponsive)
     .map(({ matchIndex, transfer }) => transfer?.snapshot.lastIndex ?? matchIndex);
   return logIndex(Math.min(baseIndex, ...needed.filter(canRetain)));
 }

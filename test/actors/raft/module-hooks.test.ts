@@ -53,7 +53,7 @@ beforeAll(() => {
   sim.run(100);
   sim.boot(other);
   sim.isolate(follower);
-  // More than the leader retains for a follower whose link has not timed out yet.
+  // More than the leader retains for a follower that has replied recently.
   const large = "v".repeat(HELD_BYTES_MAX / 8);
   while (inspect(leader).context.log.baseIndex <= inspect(follower).context.log.lastIndex + 10) {
     for (let count = 0; count < 10; count++) sim.set("key", large, { on: leader }).wait();

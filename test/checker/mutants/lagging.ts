@@ -2,7 +2,6 @@
 
 import type { Simulation } from "../../../src/simulation/cluster/simulation";
 import type { SimulatedNode } from "../../../src/simulation/node/node";
-import { inspect } from "../../support/inspect";
 
 /** Writes and takes snapshots until the leader has truncated the written entries. */
 export function compact(kit: Simulation, leader: SimulatedNode): void {
@@ -21,9 +20,8 @@ export function leaveBehind(kit: Simulation): { leader: SimulatedNode; laggard: 
   const [laggard] = kit.others(leader);
   if (laggard === undefined) throw new Error("three nodes");
   kit.isolate(laggard);
-  // The leader retains entries for a follower until their link has timed out.
-  const progress = () => inspect(leader)?.context.leadership?.progress.get(laggard.id);
-  kit.until(() => progress()?.state !== "replicate");
+  // Wait, because the leader retains entries for recently active followers.
+  kit.run(1000);
   compact(kit, leader);
   return { leader, laggard };
 }

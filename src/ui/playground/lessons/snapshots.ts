@@ -1,3 +1,5 @@
+import { isResponsive } from "../../../machines/raft/policy/successors";
+import { nodeId } from "../../../model/types";
 import { type Lesson, prompt, wait } from "../engine/script";
 import type { World } from "../engine/world";
 import { castOf, haveCaughtUp, lastIndex, write } from "./cast";
@@ -39,6 +41,13 @@ export const snapshots: Lesson = {
       "Write y=1, take another snapshot",
     );
     yield* write(world, leader, "y=1", "One more entry.", 2);
+    yield wait(
+      `Node ${leader} keeps entries for node ${absent} until it misses its replies.`,
+      () => {
+        const { leadership } = world.contextOf(leader);
+        return leadership !== null && !isResponsive(leadership, nodeId(absent));
+      },
+    );
     yield* snapshot(world, leader);
     const { baseIndex } = world.contextOf(leader).log;
     yield prompt(

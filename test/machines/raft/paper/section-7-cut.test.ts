@@ -46,13 +46,13 @@ describe("log retention for lagging peers", () => {
     expect(node.hear(published(snapshotAt([6, 4]), 5)).effects).toEqual([cuts(4)]);
   });
 
-  test("keeps them for a slow peer that has not replied since two quorum checks", () => {
+  test("keeps them right after a quorum check", () => {
     const node = leading();
     node.receive(2, accepted({ term: 4, match: 2 }));
     node.receive(2, accepted({ term: 4, match: 6 }));
     node.hear({ type: "client.proposed", commands: [new Uint8Array(1)] });
     const { leadership } = node.context;
-    const silent = { ...leadership, responded: new Set(), respondedBefore: new Set() };
+    const silent = { ...leadership, responded: new Set(), respondedBefore: leadership.responded };
     const context = { ...node.context, commitIndex: 7, leadership: silent };
     expect(cutLog(context, published(snapshotAt([7, 4]), 7)).effects).toEqual([cuts(6)]);
   });
