@@ -47,6 +47,7 @@ export const snapshots: Lesson = {
         const { leadership } = world.contextOf(leader);
         return leadership !== null && !isResponsive(leadership, nodeId(absent));
       },
+      8,
     );
     yield* snapshot(world, leader);
     const { baseIndex } = world.contextOf(leader).log;
