@@ -168,7 +168,7 @@ export function recordOwnVote(context: RaftContext, event: On<"hardState.durable
   return recordGrant(context, context.id);
 }
 
-/** Counts a granted vote. Deviation: the voter must run on the disk that the log binds it to. */
+/** Counts a granted vote. Deviation: a voter that the log binds to a disk must run on that disk. */
 export function recordVote(context: RaftContext, event: On<"RequestVoteReply">): RaftUpdate {
   const { sender, message } = event;
   if (!message.granted || !countsTowardQuorum(context, sender.from, sender.diskId))

@@ -12,7 +12,7 @@
  * 3. Renew. The handler checks the rights, and `actors/writes/renewals.ts` batches renewals into
  *    one entry. That sets each deadline to the entry's time plus the TTL, even if it has passed.
  * 4. Expire. `actors/retention/expiry.ts` polls `takeDue`, and the leader proposes a revocation of
- *    the overdue leases. It spares a lease that an earlier entry has renewed meanwhile.
+ *    the overdue leases. Applying it spares a lease that an earlier entry has renewed meanwhile.
  * 5. Revoke. After an expiry or a client's request, `lease-commands.ts` deletes the keys at one
  *    revision, and then the lease.
  *
