@@ -59,14 +59,14 @@ function baseIndexFor(context: RaftContext, event: On<"snapshot.published">): Lo
   const bytesMax = HELD_BYTES_MAX + snapshot.byteLength;
   const { responded, respondedBefore } = leadership;
   // Every quorum check empties `responded`, so it can lack a peer that replies all the time.
-  const isResponsive = ({ peer, state, transfer }: Progress): boolean =>
+  const isFollowing = ({ peer, state, transfer }: Progress): boolean =>
     transfer !== null ||
     responded.has(peer) ||
     (state === "replicate" && respondedBefore.has(peer));
   const canRetain = (index: LogIndex): boolean =>
     index >= log.baseIndex && bytesBetween(log, indexPlus(index, 1), baseIndex) <= bytesMax;
   const needed = [...leadership.progress.values()]
-    .filter(isResponsive)
+    .filter(isFollowing)
     .map(({ matchIndex, transfer }) => transfer?.snapshot.lastIndex ?? matchIndex);
   return logIndex(Math.min(baseIndex, ...needed.filter(canRetain)));
 }

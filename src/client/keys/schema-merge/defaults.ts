@@ -1,6 +1,6 @@
 /**
- * Tells constant defaults from computed fields, such as `label ?? name`. An item without a mark or
- * an `id` is stored with its defaults once it is copied, and only a constant one cannot go stale.
+ * Distinguishes constant defaults from computed fields, such as `label ?? name`. An item without a
+ * mark or an `id` is stored with its defaults once it is copied, so they must not go stale.
  * A probe varies the stored value to find the computed fields before the function runs. It cannot
  * try every value, so `findStaleField` checks the remaining defaults against the actual edit.
  */
