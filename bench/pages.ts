@@ -45,11 +45,7 @@ export function withParts(page: string, parts: Readonly<Record<string, string>>)
 
 /** Returns the path and the new text of each page that shows results. */
 export async function renderPages(results: Results): Promise<ReadonlyMap<string, string>> {
-  const tables = TABLES.map(({ id, rows }) => [
-    id,
-    formatTable(results.samples, rows) ||
-      `The published run lacks this scenario. \`npm run bench -- --only ${id}\` measures it.`,
-  ]);
+  const tables = TABLES.map(({ id, rows }) => [id, formatTable(results.samples, rows)]);
   const partsByPage = {
     "README.md": { headlines: caution(results) + formatHeadlines(results.samples, featuredRows) },
     "bench/README.md": { run: describeRun(results), ...Object.fromEntries(tables) },

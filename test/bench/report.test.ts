@@ -15,14 +15,12 @@ test("the pages show the published results", async () => {
   for (const [path, text] of pages) expect(readFileSync(path, "utf8")).toBe(text);
 });
 
-test("the published results fill every cell of the tables of their scenarios", () => {
-  const newer = SCENARIO_NAMES.filter((name) => !published.scenarios.includes(name));
+test("the published results fill every cell of the tables", () => {
   const measured = published.samples.flatMap(({ load, metrics, system }) =>
     Object.keys(metrics).map((metric) => `${load}/${system}/${metric}`),
   );
   for (const table of TABLES) {
     expect(headlineRows(table)).toHaveLength(table.headlines.length);
-    if (newer.includes(table.id)) continue;
     const cells = table.rows.flatMap(({ columns, load, metric }) =>
       Object.values(columns).map((system) => `${load}/${system}/${metric}`),
     );
