@@ -20,8 +20,6 @@ export interface Table {
   readonly rows: readonly Row[];
   /** The labels of the rows that summarize a run, and that a second run must confirm. */
   readonly headlines: readonly string[];
-  /** The headlines that the main README shows. */
-  readonly featured?: readonly string[];
 }
 
 const TITLES: Readonly<Record<MetricName, string>> = {
@@ -41,6 +39,7 @@ const TITLES: Readonly<Record<MetricName, string>> = {
 };
 
 const ON_ETCD: Columns = { Balsa: "balsa", etcd: "etcd" };
+const ON_REDIS: Columns = { Balsa: "balsa", Redis: "redis" };
 const USUAL: Columns = { ...ON_ETCD, Redis: "redis" };
 const ETCD3: Columns = { Balsa: "etcd3 on balsa", etcd: "etcd" };
 const GATHERED: Columns = { Balsa: "gathered on balsa", etcd: "gathered on etcd" };
@@ -70,10 +69,8 @@ const WORKERS = [
   "1 worker of concurrency 16",
   "16 workers of concurrency 1",
 ];
-const MILLION_KEYS_HEADLINES = [
-  "a million keys, sets: per second",
-  "a million keys, restart after a kill: time until a write succeeds",
-];
+const MILLION_KEYS_SETS = "a million keys, sets";
+const MILLION_KEYS_RESTART = "a million keys, restart after a kill";
 const SERVER: readonly MetricName[] = ["perSecond", "serverCpuUs"];
 
 const usualRows = (columns: Columns): readonly Row[] =>
@@ -88,10 +85,10 @@ const quietRows = (columns: Columns, remark = ""): readonly Row[] => [
   ...rows(QUIET_PHASES, ["cpuPercent"], columns, remark),
 ];
 const millionKeysRows = (columns: Columns, remark = ""): readonly Row[] => [
-  ...rows(["a million keys, sets"], ["perSecond"], columns, remark),
+  ...rows([MILLION_KEYS_SETS], ["perSecond"], columns, remark),
   ...rows(["a million keys"], ["readMsMax"], columns, remark),
   ...rows(["a million keys, loaded"], ["residentMiB", "peakMiB"], columns, remark),
-  ...rows(["a million keys, restart after a kill"], ["failoverMs"], columns, remark),
+  ...rows([MILLION_KEYS_RESTART], ["failoverMs"], columns, remark),
   ...rows(["a million keys, restarted"], ["residentMiB"], columns, remark),
 ];
 const fullHistoryRows = (columns: Columns, remark = ""): readonly Row[] => [
@@ -109,7 +106,6 @@ export const TABLES: readonly Table[] = [
       ...rows(CONCURRENT, SERVER, GATHERED, ", batched by hand"),
       ...rows(["sets of 10 KiB, 64 callers"], SERVER, ETCD3),
     ],
-    featured: ["sets, 64 callers: per second", "sets, 64 callers, batched by hand: per second"],
     headlines: [
       "sets, 64 callers: per second",
       "sets, 64 callers: server CPU per call",
@@ -129,7 +125,6 @@ export const TABLES: readonly Table[] = [
         ", etcd at its leader",
       ),
     ],
-    featured: ["sets, 64 callers: per second"],
     headlines: [
       "sets, 1 caller: per second",
       "sets, 64 callers: per second",
@@ -147,21 +142,21 @@ export const TABLES: readonly Table[] = [
     id: "quiet",
     title: "A quiet cluster: five calls a second, no warm-up",
     rows: quietRows(ON_ETCD),
-    featured: ["sets, new processes: p50"],
     headlines: ["sets, new processes: p50", "at rest, new processes: CPU per node"],
   },
   {
     id: "million",
     title: "A million keys on one node",
     rows: millionKeysRows(ON_ETCD),
-    featured: MILLION_KEYS_HEADLINES,
-    headlines: MILLION_KEYS_HEADLINES,
+    headlines: [
+      "a million keys, sets: per second",
+      "a million keys, restart after a kill: time until a write succeeds",
+    ],
   },
   {
     id: "history",
     title: "Sustained writes on one node",
     rows: fullHistoryRows(ON_ETCD),
-    featured: ["a full history, sets: per second"],
     headlines: ["a full history, sets: per second"],
   },
   {
@@ -187,7 +182,6 @@ export const TABLES: readonly Table[] = [
     id: "failover",
     title: "Failover",
     rows: rows(["leader killed", "leader frozen"], ["failoverMs"], ON_ETCD),
-    featured: ["leader killed: time until a write succeeds"],
     headlines: [
       "leader killed: time until a write succeeds",
       "leader frozen: time until a write succeeds",
@@ -196,9 +190,32 @@ export const TABLES: readonly Table[] = [
   {
     id: "queue",
     title: "Job queue: one node, and BullMQ on Redis",
-    rows: rows(WORKERS, ["perSecond"], { Balsa: "balsa", Redis: "redis" }, ", jobs"),
+    rows: rows(WORKERS, ["perSecond"], ON_REDIS, ", jobs"),
     headlines: [],
   },
+];
+
+const summaryRow = (label: string, load: string, metric: MetricName, columns = ON_ETCD): Row => ({
+  label,
+  load,
+  metric,
+  columns,
+});
+const SETS = "sets, 64 callers";
+
+/** The table of the main README. Each row is a rate or a time, and has one peer. */
+export const SUMMARY_ROWS: readonly Row[] = [
+  summaryRow("Failover after the leader is killed", "leader killed", "failoverMs"),
+  summaryRow("Reads, 64 callers, usual clients", "gets, 64 callers", "perSecond"),
+  summaryRow("Writes, 64 callers, usual clients", SETS, "perSecond"),
+  summaryRow("Writes, one caller, usual clients", "sets, 1 caller", "perSecond"),
+  summaryRow("Writes, 64 callers, same client, no batches", SETS, "perSecond", ETCD3),
+  summaryRow("A typical write on a quiet cluster", "sets, new processes", "p50Ms"),
+  summaryRow("Restart of one node with a million keys", MILLION_KEYS_RESTART, "failoverMs"),
+  summaryRow("Sustained writes to one node, in batches", "a full history, sets", "perSecond"),
+  summaryRow("Loading a million keys into one node, in batches", MILLION_KEYS_SETS, "perSecond"),
+  summaryRow("Writes, 64 callers, same client, in batches", SETS, "perSecond", GATHERED),
+  summaryRow("Writes, 64 callers, usual clients", SETS, "perSecond", ON_REDIS),
 ];
 
 const AGAINST_BASE: Columns = { Balsa: "balsa", base: "base" };
@@ -225,6 +242,3 @@ export const REVISION_ROWS = [
 
 export const headlineRows = ({ headlines, rows }: Table): readonly Row[] =>
   rows.filter(({ label }) => headlines.includes(label));
-
-export const featuredRows = (table: Table): readonly Row[] =>
-  headlineRows(table).filter(({ label }) => table.featured?.includes(label));

@@ -1,9 +1,9 @@
 /** Writes the results file and the generated parts of the two READMEs. */
 import { join } from "node:path";
-import { featuredRows, TABLES } from "./figures";
+import { SUMMARY_ROWS, TABLES } from "./figures";
 import { type Results, serializeResults } from "./results";
 import { projectRoot } from "./revision";
-import { formatHeadlines, formatTable } from "./tables";
+import { formatHeadlines, formatSummary, formatTable } from "./tables";
 
 export const RESULTS_FILE = join(projectRoot, "bench/results.json");
 const CLOSING = "<!-- end of results -->";
@@ -47,7 +47,7 @@ export function withParts(page: string, parts: Readonly<Record<string, string>>)
 export async function renderPages(results: Results): Promise<ReadonlyMap<string, string>> {
   const tables = TABLES.map(({ id, rows }) => [id, formatTable(results.samples, rows)]);
   const partsByPage = {
-    "README.md": { headlines: caution(results) + formatHeadlines(results.samples, featuredRows) },
+    "README.md": { summary: caution(results) + formatSummary(results.samples, SUMMARY_ROWS) },
     "bench/README.md": { run: describeRun(results), ...Object.fromEntries(tables) },
   };
   const pages = new Map<string, string>();

@@ -59,15 +59,19 @@ function markdownTable(heads: readonly string[], rows: readonly (readonly string
 
 const HEADS = ["", "Balsa", ...PEERS, ...PEERS.map((peer) => `Balsa ÷ ${peer}`)];
 
+function formatMedian(samples: readonly Sample[], row: Row, column: Column): string {
+  const values = [...valuesOf(samples, row, column).values()];
+  return values.length === 0 ? "" : formatValue(median(values)) + UNITS[row.metric];
+}
+
 /** Returns the cells of each row that has been measured. */
 function formatRows(samples: readonly Sample[], rows: readonly Row[]): readonly string[][] {
   return rows
     .filter((row) => valuesOf(samples, row, "Balsa").size > 0)
     .map((row) => {
-      const medians = (["Balsa", ...PEERS] as const).map((column) => {
-        const values = [...valuesOf(samples, row, column).values()];
-        return values.length === 0 ? "" : formatValue(median(values)) + UNITS[row.metric];
-      });
+      const medians = (["Balsa", ...PEERS] as const).map((column) =>
+        formatMedian(samples, row, column),
+      );
       const ratios = PEERS.map((peer) => pairedRatio(samples, row, peer));
       return [row.label, ...medians, ...ratios.map((ratio) => (ratio ? formatRatio(ratio) : ""))];
     });
@@ -79,13 +83,39 @@ export function formatTable(samples: readonly Sample[], rows: readonly Row[]): s
   return cells.length === 0 ? "" : markdownTable(HEADS, cells);
 }
 
-/** One table with the selected rows of all tables. */
-export function formatHeadlines(samples: readonly Sample[], select = headlineRows): string {
+/** One table with the headlines of all tables. */
+export function formatHeadlines(samples: readonly Sample[]): string {
   const cells = TABLES.flatMap((table) => {
-    const rows = formatRows(samples, select(table));
+    const rows = formatRows(samples, headlineRows(table));
     return rows.length === 0 ? [] : [[`**${table.title}**`], ...rows];
   });
   return markdownTable(HEADS, cells);
+}
+
+const invert = ({ high, low, median }: Ratio): Ratio => ({
+  median: 1 / median,
+  low: 1 / high,
+  high: 1 / low,
+});
+
+/** Names a winner only if it won every round. */
+const describeSpeed = ({ high, low }: Ratio, peer: Column): string =>
+  `${low > 1 ? "**faster** than" : high < 1 ? "**slower** than" : "level with"} ${peer}`;
+
+/** Formats rates and times in one direction: a relative speed above 1 means that Balsa is faster. */
+export function formatSummary(samples: readonly Sample[], rows: readonly Row[]): string {
+  const formatRow = (row: Row, peer: Column): readonly string[][] => {
+    const ratio = pairedRatio(samples, row, peer);
+    if (ratio === null) return [];
+    const isRate = row.metric === "perSecond";
+    const speed = isRate ? ratio : invert(ratio);
+    const medians = (["Balsa", peer] as const).map(
+      (column) => formatMedian(samples, row, column) + (isRate ? "/s" : ""),
+    );
+    return [[row.label, describeSpeed(speed, peer), formatRatio(speed), ...medians]];
+  };
+  const cells = rows.flatMap((row) => PEERS.flatMap((peer) => formatRow(row, peer)));
+  return markdownTable(["", "Balsa is", "relative speed", "Balsa", "the other"], cells);
 }
 
 /** Checks whether each headline ratio, as printed, is within its spread in `second`. */

@@ -8,7 +8,7 @@ import { anchorsIn, linkResolves, linksIn, readPage } from "./support/markdown";
 const docs = [...new Bun.Glob("*/*.md").scanSync(join(projectRoot, "docs"))].toSorted();
 const pages = [
   ...["README.md", "CONTRIBUTING.md", "docs/README.md", "bench/README.md"],
-  ...["examples/reports/README.md", "src/machines/README.md"],
+  ...["CHANGELOG.md", "SECURITY.md", "examples/reports/README.md", "src/machines/README.md"],
   ...docs.map((name) => `docs/${name}`),
 ];
 const readme = readPage("README.md");

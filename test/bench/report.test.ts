@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { headlineRows, TABLES } from "../../bench/figures";
+import { headlineRows, SUMMARY_ROWS, TABLES } from "../../bench/figures";
 import { RESULTS_FILE, renderPages, withParts } from "../../bench/pages";
 import { findObstacle, type Results, SCENARIO_NAMES, serializeResults } from "../../bench/results";
 
@@ -19,13 +19,12 @@ test("the published results fill every cell of the tables", () => {
   const measured = published.samples.flatMap(({ load, metrics, system }) =>
     Object.keys(metrics).map((metric) => `${load}/${system}/${metric}`),
   );
-  for (const table of TABLES) {
-    expect(headlineRows(table)).toHaveLength(table.headlines.length);
-    const cells = table.rows.flatMap(({ columns, load, metric }) =>
+  for (const table of TABLES) expect(headlineRows(table)).toHaveLength(table.headlines.length);
+  const cells = [...TABLES.flatMap(({ rows }) => rows), ...SUMMARY_ROWS].flatMap(
+    ({ columns, load, metric }) =>
       Object.values(columns).map((system) => `${load}/${system}/${metric}`),
-    );
-    expect(cells.filter((cell) => !measured.includes(cell))).toEqual([]);
-  }
+  );
+  expect(cells.filter((cell) => !measured.includes(cell))).toEqual([]);
 });
 
 test("results survive serialization", () => {

@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import type { Row } from "../../bench/figures";
 import type { Sample, SystemName } from "../../bench/results";
-import { compareRuns, formatTable } from "../../bench/tables";
+import { compareRuns, formatSummary, formatTable } from "../../bench/tables";
 
 const load = "sets, 1 caller";
 const columns = { Balsa: "balsa", etcd: "etcd" } as const;
@@ -21,6 +21,31 @@ test("divides within each round, and shows the median, lowest and highest ratio"
     "| ---- | ----: | ----: | ----------------: |",
     "| sets | 3,000 | 1,000 | 2.00× (1.50–3.00) |",
   ]);
+});
+
+test("the summary shows rates and times in one direction, and a winner of every round", () => {
+  const cells = (samples: readonly Sample[], metric: Row["metric"]) => {
+    const renamed = samples.map((one) => ({
+      ...one,
+      metrics: { [metric]: one.metrics.perSecond },
+    }));
+    const [, , line] = formatSummary(renamed, [{ ...row, metric }]).split("\n");
+    return line.split(/ *\| */).slice(2, -1);
+  };
+  const twice = run(2, 4, 1.25);
+  expect(cells(twice, "perSecond")).toEqual([
+    "**faster** than etcd",
+    "2.00× (1.25–4.00)",
+    "4,000/s",
+    "1,000/s",
+  ]);
+  expect(cells(twice, "p50Ms")).toEqual([
+    "**slower** than etcd",
+    "0.50× (0.25–0.80)",
+    "4,000 ms",
+    "1,000 ms",
+  ]);
+  expect(cells(run(2, 4, 0.9), "perSecond")[0]).toBe("level with etcd");
 });
 
 test("leaves out rows that were not measured", () => {

@@ -21,11 +21,11 @@ export const EXEMPTIONS = {
   /** A node that may be unable to start is left out of the liveness phase, or wiped if named. */
   lostNode: "Lost disks",
   /** Whole disks are lost only on a minority, and only if the other nodes can detect it. */
-  undetectableWipe: "Lost disks",
+  undetectableWipe: "Detecting wiped disks",
   /** A node need not detect its own rollback. If no peer does, it is wiped before it votes. */
   undetectedRollback: "Lost disks",
   /** Founders without entries need not elect a leader while a damaged node has a log. */
-  blankFounders: "Lost disks",
+  blankFounders: "Failures while a cluster is founded",
   /** A log loses its tail only if the mark in the hard state covers that tail. */
   unmarkedTail: "Disks that ignore syncs",
   /** No bit flips after the last mark, and the power stays on until a needed mark is synced. */
@@ -37,7 +37,7 @@ export const EXEMPTIONS = {
   /** Only safety is checked if no quorum of intact nodes remains. */
   noQuorum: "Progress without a quorum",
   /** Two nodes that have no current address of each other do not count for the same quorum. */
-  unknownAddress: "Progress without a quorum",
+  unknownAddress: "Votes of damaged or moved nodes",
   /** A liveness check that stores data need not finish if the quota has no space for that data. */
   fullQuota: "Writes beyond the quota",
   /** A retry may be applied again once its cached result can have been evicted. */

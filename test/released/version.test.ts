@@ -25,6 +25,7 @@ test("every image tag and file name in the manual and in deploy has the version"
   expect(names.filter((name) => !name.startsWith(`${version} `))).toEqual([]);
 });
 
-test("the list of releases has the version", () => {
+test("the list of releases and the changelog have the version", () => {
+  expect(readPage("CHANGELOG.md").match(/^## (.*)$/m)?.[1]).toBe(version);
   expect(readPage("docs/operations/upgrades.md")).toContain(`\n| ${version} | `);
 });

@@ -8,4 +8,5 @@ if (root === null) throw new Error("the document has no #page element");
 
 const player = new Player();
 player.start();
+root.replaceChildren();
 render(<Page player={player} layoutWorker={document.body.dataset.layoutWorker ?? ""} />, root);

@@ -161,6 +161,26 @@ test.skipIf(!hasBrowser)(
 );
 
 test.skipIf(!hasBrowser)(
+  "the timeline says that it is loading until its transitions arrive",
+  () =>
+    withCluster({}, (cluster) =>
+      withBrowser(async (browser) => {
+        const { one: home } = await rolesOf(cluster);
+        const { page } = await openPage(browser, "about:blank");
+        await page.route(/\/v1\/inspect\/transitions/, () => {});
+        await page.goto(urlOf(home));
+        await waitForElements(page, '.node[data-presence="live"]', 3);
+        const text = await page.textContent(".panel-timeline");
+        expect(text).toContain("Loading the transitions");
+        expect(text).not.toMatch(/(no|0) transitions/);
+        await page.unrouteAll();
+        await waitForElement(page, ".transition-list");
+      }),
+    ),
+  TEST_MS_MAX,
+);
+
+test.skipIf(!hasBrowser)(
   "the timeline of a tab that was hidden is out of date until it has caught up",
   () =>
     withCluster({}, (cluster) =>

@@ -77,6 +77,16 @@ describe.skipIf(!hasBrowser)("the playground", () => {
   const check = (name, options, scenario) =>
     test(name, withPlayground(options, scenario), TIMEOUT_MS);
 
+  check("says that it is loading until its script has run", {}, async (page) => {
+    const release = Promise.withResolvers();
+    await page.route(/\.js$/, (route) => release.promise.then(() => route.continue()));
+    await page.reload({ waitUntil: "commit" });
+    await page.waitForSelector("text=Loading the playground");
+    release.resolve();
+    await page.waitForSelector(".ring");
+    expect(await page.locator(".loading").count()).toBe(0);
+  });
+
   check("plays every lesson and experiment to its end", {}, async (page) => {
     await page.getByText("Real time").click();
     for (const lesson of [...LESSONS, ...EXPERIMENTS]) {

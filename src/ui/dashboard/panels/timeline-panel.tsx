@@ -28,8 +28,17 @@ export function TimelinePanel() {
     return { id, spans };
   });
   const ticks = axisTicks(shown).map((age) => ({ atMs: shown.toMs - age, label: seconds(age) }));
+  const transitions = cluster.transitions.value;
+  // Every node records transitions as it starts, so an empty list has not arrived yet.
+  const isLoading = transitions.length === 0;
   return (
-    <Timeline transitions={cluster.transitions.value} lanes={lanes} shown={shown} ticks={ticks}>
+    <Timeline
+      transitions={transitions}
+      isLoading={isLoading}
+      lanes={lanes}
+      shown={shown}
+      ticks={ticks}
+    >
       <Choice
         label="Time range"
         options={RANGES}

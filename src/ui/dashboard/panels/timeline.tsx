@@ -30,6 +30,8 @@ export interface Lane {
 interface TimelineProps {
   /** Of all nodes, oldest first. */
   readonly transitions: readonly Transition[];
+  /** The transitions have not arrived yet. */
+  readonly isLoading?: boolean;
   readonly lanes: readonly Lane[];
   readonly shown: Interval;
   readonly ticks: readonly { readonly atMs: number; readonly label: string }[];
@@ -78,7 +80,7 @@ export function Timeline(props: TimelineProps) {
     <Panel
       id="timeline"
       title={title}
-      note={note ?? count}
+      note={props.isLoading ? "" : (note ?? count)}
       tools={
         <>
           <MachineKinds kinds={kinds} chosen={kind.value} onChoose={(one) => (kind.value = one)} />
@@ -94,7 +96,9 @@ export function Timeline(props: TimelineProps) {
       />
       <TimelineLegend outages={props.outages ?? []} />
       {summary}
-      {summary === undefined ? (
+      {props.isLoading ? (
+        <p class="empty">Loading the transitions…</p>
+      ) : summary === undefined ? (
         list
       ) : (
         <details class="folded">
