@@ -100,7 +100,7 @@ const invert = ({ high, low, median }: Ratio): Ratio => ({
 
 /** Names a winner only if it won every round. */
 const describeSpeed = ({ high, low }: Ratio, peer: Column): string =>
-  `${low > 1 ? "**faster** than" : high < 1 ? "**slower** than" : "level with"} ${peer}`;
+  `${low > 1 ? "**faster** than" : high < 1 ? "**slower** than" : "about as fast as"} ${peer}`;
 
 /** Formats rates and times in one direction: a relative speed above 1 means that Balsa is faster. */
 export function formatSummary(samples: readonly Sample[], rows: readonly Row[]): string {

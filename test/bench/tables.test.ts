@@ -45,7 +45,7 @@ test("the summary shows rates and times in one direction, and a winner of every 
     "4,000 ms",
     "1,000 ms",
   ]);
-  expect(cells(run(2, 4, 0.9), "perSecond")[0]).toBe("level with etcd");
+  expect(cells(run(2, 4, 0.9), "perSecond")[0]).toBe("about as fast as etcd");
 });
 
 test("leaves out rows that were not measured", () => {

@@ -170,7 +170,7 @@ test.skipIf(!hasBrowser)(
         await page.route(/\/v1\/inspect\/transitions/, () => {});
         await page.goto(urlOf(home));
         await waitForElements(page, '.node[data-presence="live"]', 3);
-        const text = await page.textContent(".panel-timeline");
+        const text = await page.innerText(".panel-timeline");
         expect(text).toContain("Loading the transitions");
         expect(text).not.toMatch(/(no|0) transitions/);
         await page.unrouteAll();
