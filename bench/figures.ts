@@ -208,6 +208,7 @@ export const SUMMARY_ROWS: readonly Row[] = [
   summaryRow("Failover after the leader is killed", "leader killed", "failoverMs"),
   summaryRow("Reads, 64 callers, usual clients", "gets, 64 callers", "perSecond"),
   summaryRow("Writes, 64 callers, usual clients", SETS, "perSecond"),
+  summaryRow("Failover after the leader freezes, default timeouts", "leader frozen", "failoverMs"),
   summaryRow("Writes, one busy caller, usual clients", "sets, 1 caller", "perSecond"),
   summaryRow("Writes, 64 callers, etcd's client for both", SETS, "perSecond", ETCD3),
   summaryRow("Write latency at five calls a second", "sets, new processes", "p50Ms"),

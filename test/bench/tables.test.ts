@@ -23,7 +23,7 @@ test("divides within each round, and shows the median, lowest and highest ratio"
   ]);
 });
 
-test("the summary shows rates and times in one direction, and a winner of every round", () => {
+test("the summary has one direction, and names a winner only if it won every round", () => {
   const cells = (samples: readonly Sample[], metric: Row["metric"]) => {
     const renamed = samples.map((one) => ({
       ...one,
