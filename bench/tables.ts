@@ -102,7 +102,7 @@ const invert = ({ high, low, median }: Ratio): Ratio => ({
 const describeSpeed = ({ high, low }: Ratio, peer: Column): string =>
   `${low > 1 ? "**faster** than" : high < 1 ? "**slower** than" : "about as fast as"} ${peer}`;
 
-/** Formats rates and times in one direction: a relative speed above 1 means that Balsa is faster. */
+/** Formats rates and times in one direction: above 1, Balsa is faster. */
 export function formatSummary(samples: readonly Sample[], rows: readonly Row[]): string {
   const formatRow = (row: Row, peer: Column): readonly string[][] => {
     const ratio = pairedRatio(samples, row, peer);

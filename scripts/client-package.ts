@@ -41,12 +41,15 @@ function createManifest(): object {
 
 const GUIDES = ["client", "transactions", "watches", "locks", "sessions", "queues", "drivers"];
 
-/** Returns the manual of the client and the drivers, without its links to other pages. */
+/** Reads a page without its links to other pages, which the package lacks. */
+const readPage = (root: string, path: string): string =>
+  readFileSync(join(root, path), "utf8").replaceAll(/\[([^\]]+)\]\((?!https?:|#)[^)]+\)/g, "$1");
+
+/** Returns the manual of the client and the drivers. */
 export const readManual = (root: string): string =>
   [...GUIDES.map((name) => `applications/${name}`), "reference/client-reference"]
-    .map((page) => readFileSync(join(root, `docs/${page}.md`), "utf8"))
-    .join("\n")
-    .replaceAll(/\[([^\]]+)\]\((?!https?:|#)[^)]+\)/g, "$1");
+    .map((page) => readPage(root, `docs/${page}.md`))
+    .join("\n");
 
 /** Expects the built entry points in `dist`. */
 export function writeClientPackage(root: string): void {
@@ -60,5 +63,6 @@ export function writeClientPackage(root: string): void {
   }
   writeFileSync(join(folder, "package.json"), `${JSON.stringify(createManifest(), null, 2)}\n`);
   writeFileSync(join(folder, "README.md"), readManual(root));
+  writeFileSync(join(folder, "CHANGELOG.md"), readPage(root, "CHANGELOG.md"));
   cpSync(join(root, "LICENSE"), join(folder, "LICENSE"));
 }

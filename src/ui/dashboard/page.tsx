@@ -11,6 +11,7 @@ const { layoutWorker = "", members = "", streamWorker = "" } = document.body.dat
 const workers = { layout: layoutWorker, streams: streamWorker };
 const page = new PageModel(members.split(" ").filter(Boolean), workers);
 page.start();
+root.replaceChildren();
 render(
   <PageProvider value={page}>
     <Page />

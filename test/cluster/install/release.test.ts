@@ -111,6 +111,7 @@ describe("the release", () => {
     const manifest = JSON.parse(await run(folder, "tar", "-xOf", file, "package/package.json"));
     expect(manifest).toMatchObject({ name, version, license: "MIT" });
     expect(manifest).not.toHaveProperty("private");
+    expect(await run(folder, "tar", "-xOf", file, "package/CHANGELOG.md")).toContain(version);
     await run(folder, tool("publint"), "run", file, "--strict");
     await run(folder, tool("attw"), file);
   });

@@ -161,18 +161,23 @@ test.skipIf(!hasBrowser)(
 );
 
 test.skipIf(!hasBrowser)(
-  "the timeline says that it is loading until its transitions arrive",
+  "the page and its timeline say that they are loading",
   () =>
     withCluster({}, (cluster) =>
       withBrowser(async (browser) => {
         const { one: home } = await rolesOf(cluster);
         const { page } = await openPage(browser, "about:blank");
         await page.route(/\/v1\/inspect\/transitions/, () => {});
-        await page.goto(urlOf(home));
+        const script = Promise.withResolvers();
+        await page.route(/\.js$/, (route) => script.promise.then(() => route.continue()));
+        await page.goto(urlOf(home), { waitUntil: "commit" });
+        await waitForElement(page, "text=Loading the dashboard");
+        script.resolve();
         await waitForElements(page, '.node[data-presence="live"]', 3);
-        const text = await page.innerText(".panel-timeline");
+        expect(await page.locator(".loading").count()).toBe(0);
+        const text = await page.textContent(".panel-timeline");
         expect(text).toContain("Loading the transitions");
-        expect(text).not.toMatch(/(no|0) transitions/);
+        expect(text).not.toMatch(/no transitions|0 transitions(?! in view)/);
         await page.unrouteAll();
         await waitForElement(page, ".transition-list");
       }),

@@ -93,7 +93,7 @@ export const pageDocument = (
   data-layout-worker="${ASSET_PATH}${layoutWorker.name}"
   data-stream-worker="${ASSET_PATH}${streamWorker.name}">
 <noscript>This page needs JavaScript; /cluster/status and /v1/why do not.</noscript>
-<div id="page"></div>
+<div id="page"><p class="loading" role="status">Loading the dashboard…</p></div>
 </body>
 </html>
 `;

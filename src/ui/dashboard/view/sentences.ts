@@ -3,8 +3,6 @@ import type { WhyAnswer } from "../../../client/index";
 import { findLeader, type NodeView } from "./node-view";
 import type { Side } from "./partition";
 
-const NO_RESPONSE = "No node responds. The page shows the last known state.";
-
 /**
  * Summarizes the cluster's health. A `degraded` cluster still serves reads and writes, and a `down`
  * one does not. Elections are detected from `nodes`, because they often end before the next
@@ -17,7 +15,10 @@ export function headline(
   sides: readonly Side[] = [],
   isOutdated = false,
 ) {
-  if (!isReachable) return { condition: "down", says: NO_RESPONSE };
+  if (!isReachable) {
+    const remark = why === null ? "" : " The page shows the last known state.";
+    return { condition: "down", says: `No node responds.${remark}` };
+  }
   if (why === null) return { condition: "unknown", says: "Connecting…" };
   if (sides.length > 0) return describePartition(nodes, sides);
   const election = why.leader.ok ? describeElection(nodes, why.leader.id) : null;

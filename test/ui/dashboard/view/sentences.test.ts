@@ -51,6 +51,11 @@ test("the headline distinguishes a degraded cluster from one that is down", () =
   expect(headline(null, true).condition).toBe("unknown");
 });
 
+test("the headline mentions the last known state only if there is one", () => {
+  expect(headline(why("all is well", true), false).says).toContain("last known state");
+  expect(headline(null, false).says).toBe("No node responds.");
+});
+
 test("the headline reports an election before the next diagnosis does", () => {
   const healthy = { ...why("all is well: node 2 is the leader of term 1", true, 2), ok: true };
   const nodeIn = (id: number, state: string, term: number, isFresh = true) =>
