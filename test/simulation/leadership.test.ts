@@ -1,6 +1,7 @@
 /** The right node leads: priorities, hung disks, and links below the floor. */
 import { describe, expect, test } from "bun:test";
 import { DISK_HUNG } from "../../src/actors/runtime/phrases";
+import { planMemory } from "../../src/program/config/memory-plan";
 import { simulate } from "../../src/simulation/cluster/simulation";
 import { DEFAULT_TIMING, MEGABIT } from "../checker/conditions";
 import { unequalLinks } from "../checker/mutants/lasting-faults";
@@ -138,8 +139,8 @@ describe("a hung disk", () => {
 });
 
 describe("a leader whose links are slow", () => {
-  function slowDown(bytesPerMs) {
-    const { followers, kit, leader } = start({ streams: true, storeLimits: {} });
+  function slowDown(bytesPerMs, options = {}) {
+    const { followers, kit, leader } = start({ streams: true, storeLimits: {}, ...options });
     kit.cluster.network.speedOf = (...hosts) =>
       hosts.includes(leader.host) ? { bytesPerMs, latencyMs: 0 } : null;
     return { followers, kit, leader };
@@ -158,6 +159,14 @@ describe("a leader whose links are slow", () => {
   ])("is replaced at 100 kbit/s, with %i values of %i bytes to send", (count, bytes) => {
     const { followers, kit, leader } = slowDown(MEGABIT / 10);
     send(kit, leader, { count, bytes });
+    kit.get("key", { on: followers[0], timeoutMs: 8000 }).wait();
+    expect(kit.leader()).not.toBe(leader);
+  });
+
+  test("is replaced at 100 kbit/s with the small window of a node that has little memory", () => {
+    const { limits } = planMemory(128 * 1024 * 1024, null);
+    const { followers, kit, leader } = slowDown(MEGABIT / 10, { limits });
+    send(kit, leader, { count: 300, bytes: 1000 });
     kit.get("key", { on: followers[0], timeoutMs: 8000 }).wait();
     expect(kit.leader()).not.toBe(leader);
   });
