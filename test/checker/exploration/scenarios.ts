@@ -80,7 +80,7 @@ export const LARGE: readonly Scenario[] = [
     name: "restoring with one failure and two changing backups",
     environments: onAll({ checksum: 1 }),
     faults: [anyFailure("a"), newerBackup("a"), newerBackup("b")],
-    outcomes: ["serves", "backups_differ", "no_leader", "damaged", "not_all_empty"],
+    outcomes: ["serves", "backups_differ", "no_leader", "data_remains", "damaged", "not_all_empty"],
   },
   {
     name: "`balsa restore` with one crash",
