@@ -6,6 +6,7 @@ import { afterAll, describe, expect, test } from "bun:test";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { flatTypes, withDeclarations } from "../../scripts/flat-types";
 import { compile, readEntries } from "../../scripts/released/compiler";
 import { generateProgram } from "../../scripts/released/typed-program";
 import { projectRoot } from "../architecture/source";
@@ -21,6 +22,15 @@ function writeFile(name: string, text: string): string {
 
 test("the programs of all releases compile", async () => {
   expect([...(await compile(readEntries(projectRoot), releasedStatements()))]).toEqual([]);
+});
+
+test("the client of one package is accepted as that of the other", async () => {
+  const entry = "src/client/index";
+  const types = withDeclarations(projectRoot, [entry], (declared) => flatTypes(declared, entry));
+  const copies = { one: writeFile("one.d.ts", types), other: writeFile("other.d.ts", types) };
+  expect([...(await compile(copies, ["const client: other.Client = a<one.Client>()"]))]).toEqual(
+    [],
+  );
 });
 
 test("each statement is stored once", () => {
