@@ -98,6 +98,19 @@ describe("a watch", () => {
     expect(clock.pending).toBe(0);
   });
 
+  test("survives a compaction in the turn in which its progress notification is due", () => {
+    const { log, watch } = watching();
+    const [affected, quiet] = [watch([one("a")]), watch([one("b")])];
+    expect([affected.drain(), quiet.drain()]).toEqual([["progress 0"], ["progress 0"]]);
+    affected.requestProgress();
+    quiet.requestProgress();
+    log.set("a", "1");
+    log.set("a", "2");
+    log.command(compactTo(2));
+    expect(affected.drain()).toEqual(["1 a=1", "2 a=2", "progress 2"]);
+    expect(quiet.drain()).toEqual(["progress 2"]);
+  });
+
   test("receives a large revision in parts, with more set on all but the last", () => {
     const { log, watch } = watching({ watchMessageChanges: 3, watchMessageBytes: 8 });
     const all = watch([below("")]);

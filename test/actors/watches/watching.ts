@@ -60,6 +60,7 @@ export function watching(limits: Partial<NodeLimits> = {}) {
     return {
       messages,
       cancel: started.cancel,
+      requestProgress: started.requestProgress,
       /** Lets the sink accept this many more messages. */
       take: (count: number) => {
         sink.room = count;
