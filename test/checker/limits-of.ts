@@ -66,41 +66,50 @@ type Limits = Pick<
 >;
 
 export function limitsOf(setup: Setup): Limits {
-  const { requestLimits } = setup;
-  const limits = unscaledLimitsOf(setup);
-  return requestLimits === undefined ? limits : { ...scaleDown(limits), requestLimits };
+  const { faultPhase, requestLimits } = setup;
+  const unscaled = unscaledLimitsOf(setup);
+  if (requestLimits === undefined) return unscaled;
+  const scaled = { ...scaleDownData(unscaled), requestLimits };
+  // A fault phase slows links to real speeds, which are detected only with messages of real sizes.
+  return faultPhase === undefined ? scaleDownLinks(scaled) : scaled;
 }
 
-/** Shrinks the formats' maximum sizes, and the sizes that determine what goes into one frame. */
-function scaleDown({ limits, storeLimits, ...rest }: Limits): Limits {
+/** No simulated log has an entry that needs a larger frame. */
+const SCALED_FRAME_BYTES_MAX = scaledDown(defaultLimits.commandBytesMax + ENVELOPE_BYTES);
+
+/** Shrinks the maximum sizes of commands, pages and snapshot blocks. */
+function scaleDownData({ limits, storeLimits, ...rest }: Limits): Limits {
   const lower = (name: "batchBytesMax" | "keyBytesExpiredMax" | "readPageBytes") =>
     Math.min(limits[name], scaledDown(defaultLimits[name]));
-  // No simulated log has an entry that needs a larger frame.
-  const frameBytesMax = scaledDown(defaultLimits.commandBytesMax + ENVELOPE_BYTES);
   return {
     ...rest,
     limits: {
       ...limits,
       batchBytesMax: lower("batchBytesMax"),
-      commandBytesMax: frameBytesMax - ENVELOPE_BYTES,
+      commandBytesMax: SCALED_FRAME_BYTES_MAX - ENVELOPE_BYTES,
       keyBytesExpiredMax: lower("keyBytesExpiredMax"),
       readPageBytes: lower("readPageBytes"),
-      window: {
-        ...limits.window,
-        bytesMax: scaledDown(defaultLimits.window.bytesMax),
-        messageBytesMax: scaledDown(defaultLimits.window.messageBytesMax),
-        markSpacingBytes: scaledDown(SIZE_MARK_SPACING_BYTES),
-      },
-    },
-    linkLimits: {
-      frameBytesMax,
-      queueBytesMax: scaledDown(defaultFrameLimits.queueBytesMax),
     },
     storeLimits: {
       ...storeLimits,
       snapshotBlockBytesMax: scaledDown(defaultStoreLimits.snapshotBlockBytesMax),
     },
   };
+}
+
+/** Shrinks the frames and queues of links, and the window that fills them. */
+function scaleDownLinks({ limits, ...rest }: Limits): Limits {
+  const window = {
+    ...limits.window,
+    bytesMax: scaledDown(defaultLimits.window.bytesMax),
+    messageBytesMax: scaledDown(defaultLimits.window.messageBytesMax),
+    markSpacingBytes: scaledDown(SIZE_MARK_SPACING_BYTES),
+  };
+  const linkLimits = {
+    frameBytesMax: SCALED_FRAME_BYTES_MAX,
+    queueBytesMax: scaledDown(defaultFrameLimits.queueBytesMax),
+  };
+  return { ...rest, limits: { ...limits, window }, linkLimits };
 }
 
 function unscaledLimitsOf(setup: Setup): Limits {

@@ -163,11 +163,12 @@ describe("a leader whose links are slow", () => {
     expect(kit.leader()).not.toBe(leader);
   });
 
-  test("is replaced at 100 kbit/s with the small window of a node that has little memory", () => {
+  test("is replaced at 100 kbit/s with the full window of a node that has little memory", () => {
     const { limits } = planMemory(128 * 1024 * 1024, null);
-    const { followers, kit, leader } = slowDown(MEGABIT / 10, { limits });
-    send(kit, leader, { count: 300, bytes: 1000 });
-    kit.get("key", { on: followers[0], timeoutMs: 8000 }).wait();
+    const { kit, leader } = slowDown(MEGABIT / 10, { limits });
+    send(kit, leader, { count: 300, bytes: Math.ceil(limits.window.bytesMax / 200) });
+    // Sending took 3 s of the documented 13 s.
+    kit.run(10_000);
     expect(kit.leader()).not.toBe(leader);
   });
 
