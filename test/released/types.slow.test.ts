@@ -28,9 +28,16 @@ test("the client of one package is accepted as that of the other", async () => {
   const entry = "src/client/index";
   const types = withDeclarations(projectRoot, [entry], (declared) => flatTypes(declared, entry));
   const copies = { one: writeFile("one.d.ts", types), other: writeFile("other.d.ts", types) };
-  expect([...(await compile(copies, ["const client: other.Client = a<one.Client>()"]))]).toEqual(
-    [],
-  );
+  const statement = "const client: other.Client = a<one.Client>()";
+  expect([...(await compile(copies, [statement]))]).toEqual([]);
+});
+
+test("a field of a storable generic type is storable, as in 0.6.0", async () => {
+  const statement =
+    "interface Box<Type> { part: Type }; " +
+    "<Type>(box: client.Storable<Box<Type>>): client.Storable<Type> | undefined => box.part";
+  const entries = { client: join(projectRoot, "src/client/index.ts") };
+  expect([...(await compile(entries, [statement]))]).toEqual([]);
 });
 
 test("each statement is stored once", () => {
