@@ -8,7 +8,7 @@ import { REQUEST_LIMITS } from "./check-names";
 export interface DrawnLimits {
   /** The memory quota of every node. */
   readonly quotaBytes?: number;
-  /** The flags of every node. With them, frames and snapshot blocks are `scaledDown` too. */
+  /** The flags of every node. With them, `limitsOf` scales other sizes down too. */
   readonly requestLimits?: RequestLimits;
 }
 

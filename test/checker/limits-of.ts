@@ -66,12 +66,13 @@ type Limits = Pick<
 >;
 
 export function limitsOf(setup: Setup): Limits {
-  const { faultPhase, requestLimits } = setup;
+  const { faultPhase, requestLimits, streams } = setup;
   const unscaled = unscaledLimitsOf(setup);
   if (requestLimits === undefined) return unscaled;
   const scaled = { ...scaleDownData(unscaled), requestLimits };
-  // A fault phase slows links to real speeds, which are detected only with messages of real sizes.
-  return faultPhase === undefined ? scaleDownLinks(scaled) : scaled;
+  // A slow link is detected by its queue and its large messages, which need the production sizes.
+  const canSlowLinks = streams && (faultPhase === "faultyMinority" || faultPhase === "longOutage");
+  return canSlowLinks ? scaled : scaleDownLinks(scaled);
 }
 
 /** No simulated log has an entry that needs a larger frame. */

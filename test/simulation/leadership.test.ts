@@ -167,9 +167,9 @@ describe("a leader whose links are slow", () => {
     const { limits } = planMemory(128 * 1024 * 1024, null);
     const { kit, leader } = slowDown(MEGABIT / 10, { limits });
     send(kit, leader, { count: 300, bytes: Math.ceil(limits.window.bytesMax / 200) });
-    // Sending took 3 s of the documented 13 s.
+    // The limit is 13 s, of which `send` used 3 s.
     kit.run(10_000);
-    expect(kit.leader()).not.toBe(leader);
+    expect(kit.others(leader).includes(kit.cluster.leader())).toBe(true);
   });
 
   test.each(["2", "4"])("is replaced at 100 and 180 kbit/s with mixed values, seed %s", (seed) => {
