@@ -1,5 +1,6 @@
 /** Clusters with default flags on slow hardware, and bugs that mistake slow for dead. */
 import { createHash } from "node:crypto";
+import { Outbox } from "../../../src/actors/dispatch/effect-runner";
 import { Roster } from "../../../src/actors/enrollment/roster";
 import { ProgressMonitor } from "../../../src/actors/health/progress-monitor";
 import { defaultLimits } from "../../../src/actors/limits";
@@ -105,6 +106,23 @@ export const twoCandidates = onSlowHardware({ syncMs: 5000 }, 3, ({ demand, kit 
   kit.heal();
   kit.until(() => countIn("candidate") === 2);
   demand(PROGRESS, () => hasCommitted(kit), 4 * 5000 + SPARE_MS);
+});
+
+/** Two fast rivals often split the first vote. Both need the third voter, which is slow. */
+const slowDecidingVoter = onSlowHardware({ syncMs: 5000 }, 5, ({ demand, kit }) => {
+  const leader = kit.leader();
+  const [absent = leader, slow = leader, ...rivals] = kit.others(leader);
+  for (const { disk } of rivals) disk.syncMsMin = 0;
+  kit.kill(absent);
+  kit.cut(leader, slow);
+  kit.until(() => inspect(slow)?.context.leaderId === null);
+  // After its pause, the slow voter grants both pre-votes at once.
+  kit.pause(slow);
+  kit.kill(leader);
+  kit.run(2 * DEFAULT_TIMING.electionTimeoutMs);
+  kit.resume(slow);
+  // Two syncs for each of two terms, and one for the first entry.
+  demand(PROGRESS, () => hasCommitted(kit), 5 * 5000 + 2 * SPARE_MS);
 });
 
 export const slowRivals = onSlowHardware({ syncMs: 400, roundTripMs: 300 }, 5, failOver);
@@ -237,6 +255,19 @@ export const slowHardwareMutants: readonly Mutant[] = [
     caughtBy: [PROGRESS],
     actions: { drawElectionTimeout: rule(drawPreVoteTimeout) },
     script: slowRivals,
+  },
+  {
+    id: "pre-votes-held",
+    bug: "A slow voter sends its pre-votes after its sync, so two rivals always campaign together.",
+    source: "ours: seed 1511892631",
+    caughtBy: [PROGRESS],
+    patches: (countCall) => [
+      replace<Outbox["isHolding"]>(Outbox.prototype, "isHolding", () => () => {
+        countCall();
+        return false;
+      }),
+    ],
+    script: { ...slowDecidingVoter, seedsMax: 5 },
   },
   {
     id: "first-entry-resets-backoff",
