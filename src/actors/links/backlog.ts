@@ -9,6 +9,7 @@
  * - A large message may finish, but it does not excuse the small messages that follow it.
  */
 import type { LinkLimits } from "./link-environment";
+import { PingDeadline } from "./ping-deadline";
 
 /** What a received chunk means for the link. */
 export type BacklogSignal =
@@ -28,6 +29,7 @@ export class Backlog {
   /** Restarts when a chunk begins with a new frame, and every `backlogReportMs`. */
   readonly #withinFrames: Sample;
   readonly #sincePong: Sample;
+  private readonly deadline: PingDeadline;
   /** When the last chunk arrived, and the last one that completed a frame. */
   #lastChunkMs: number;
   #completedMs: number;
@@ -44,6 +46,7 @@ export class Backlog {
   ) {
     this.#withinFrames = { sinceMs: nowMs, bytes: 0 };
     this.#sincePong = { sinceMs: nowMs, bytes: 0 };
+    this.deadline = new PingDeadline(limits, nowMs);
     this.#lastChunkMs = nowMs;
     this.#completedMs = nowMs;
   }
@@ -52,7 +55,11 @@ export class Backlog {
   onChunk(bytes: number, continuesFrame: boolean, nowMs: number): BacklogSignal | null {
     const { backlogReportMs, connection } = this.limits;
     const sample = this.#withinFrames;
-    if (nowMs - this.#lastChunkMs > connection.pingIntervalMs) this.#resumedMs = nowMs;
+    this.deadline.onChunk(bytes, nowMs);
+    if (nowMs - this.#lastChunkMs > connection.pingIntervalMs) {
+      this.#resumedMs = nowMs;
+      this.deadline.restart(nowMs);
+    }
     this.#lastChunkMs = nowMs;
     sample.bytes += bytes;
     this.#sincePong.bytes += bytes;
@@ -69,6 +76,7 @@ export class Backlog {
   }
 
   onPing(): void {
+    this.deadline.onPing(this.#lastChunkMs);
     this.#excusedMs = null;
   }
 
@@ -94,15 +102,13 @@ export class Backlog {
       if (isLarge) this.#excusedMs = nowMs;
       else if (this.#completedMs - this.#excusedMs > largeMessageMs) return "tooSlow";
     }
-    const lateMs = nowMs - this.#sincePong.sinceMs - 2 * connection.pingIntervalMs;
-    if (lateMs <= 0) return null;
+    if (isLarge) this.deadline.restart(nowMs);
+    if (this.deadline.isMissed(nowMs)) return "tooSlow";
+    if (nowMs - this.#sincePong.sinceMs <= 2 * connection.pingIntervalMs) return null;
     if (this.#missingBytes(this.#sincePong, nowMs) <= 0) return "keepAlive";
-    const measuredMs = nowMs - this.#resumedMs;
-    if (isLarge) {
-      if (measuredMs >= largeMessageMs) this.#excusedMs = nowMs;
-      return "keepAlive";
-    }
-    return Math.min(lateMs, measuredMs) > connection.silenceTimeoutMs ? "tooSlow" : null;
+    if (!isLarge) return null;
+    if (nowMs - this.#resumedMs >= largeMessageMs) this.#excusedMs = nowMs;
+    return "keepAlive";
   }
 
   /** Negative if the sample exceeds the minimum speed. */

@@ -30,6 +30,37 @@ test("a pause of either process is not taken for a slow link", () => {
   expect(receive({ kbits: 8, messageBytes: 50, fromMs: 5500 })).toEqual([]);
 });
 
+/** Returns when a link with small messages is closed, or null if it is open after 20 s. */
+function closedAtMs({ kbits, isPing = (_) => false, isPong = (_) => false }) {
+  const backlog = new Backlog(defaultLinkLimits, 0);
+  for (let nowMs = 100; nowMs <= 20_000; nowMs += 100) {
+    const signal = backlog.onChunk((100 * kbits) / 8, false, nowMs);
+    if (signal === "tooSlow") return nowMs;
+    backlog.onFrameCompleted();
+    if (isPing(nowMs)) backlog.onPing();
+    if (signal !== null || isPing(nowMs) || isPong(nowMs)) backlog.onPongSent(nowMs);
+  }
+  return null;
+}
+
+const every = (periodMs) => (nowMs) => nowMs % periodMs === 0;
+
+test("a pong for a burst gives a slow link no more time", () => {
+  expect(closedAtMs({ kbits: 180, isPong: every(3000) })).toBe(5200);
+});
+
+test("late pings do not keep a slow link open", () => {
+  expect(closedAtMs({ kbits: 180, isPing: every(4900) })).toBe(7000);
+});
+
+test("late pings do not close a link above the floor", () => {
+  expect(closedAtMs({ kbits: 208, isPing: every(4900) })).toBeNull();
+});
+
+test("an idle link with round trips of over 1 s stays open", () => {
+  expect(closedAtMs({ kbits: 8, isPing: every(2200) })).toBeNull();
+});
+
 test("a slow link is no contact if its packets arrive at uneven intervals", () => {
   const backlog = new Backlog(defaultLinkLimits, 0);
   const signals = new Set();

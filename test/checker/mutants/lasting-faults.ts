@@ -2,6 +2,7 @@
 import { HungDiskDetector } from "../../../src/actors/health/hung-disk-detector";
 import { Backlog } from "../../../src/actors/links/backlog";
 import type { LinkLimits } from "../../../src/actors/links/link-environment";
+import { PingDeadline } from "../../../src/actors/links/ping-deadline";
 import { updated } from "../../../src/machines/raft/context";
 import {
   BACKOFF_DOUBLINGS_MAX,
@@ -64,6 +65,17 @@ export const unequalLinks = withFaults(3, 1, ({ faults, followers, leader, run }
   checkMajorityServes(run, followers, faults, { durationMs: 1000 });
 });
 
+/** Just below the floor, a link has bursts that look fast, and some pings meet their deadline. */
+const linksNearFloor: Script = {
+  ...withFaults(3, 8, ({ faults, followers, leader, run }) => {
+    faults.slowLinks(leader, [REPLACED_BYTES_PER_MS]);
+    faults.load(leader);
+    checkMajorityServes(run, followers, faults);
+  }),
+  // Frequent heartbeats make the samples short, and therefore uneven.
+  setup: { nodes: 3, streams: true, timing: { electionTimeoutMs: 150, heartbeatIntervalMs: 40 } },
+};
+
 /** A former leader still sends a large entry to two nodes when its successor freezes. */
 export const formerLeaderSends = withFaults(5, 1, ({ faults, followers, kit, leader, run }) => {
   faults.slowLinks(leader, [1.25 * LINK_FLOOR_BYTES_PER_MS], followers.slice(2));
@@ -91,8 +103,9 @@ const withoutLinkFloor: Mutant["patches"] = (countCall) => [
     (onChunk) =>
       function (this: Backlog, ...chunk) {
         countCall();
-        const { limits } = this as unknown as { limits: LinkLimits };
-        Object.assign(this, { limits: { ...limits, linkBytesPerMsMin: 0 } });
+        const { deadline, limits } = this as unknown as { deadline: object; limits: LinkLimits };
+        const floorless = { limits: { ...limits, linkBytesPerMsMin: 0 } };
+        for (const part of [this, deadline]) Object.assign(part, floorless);
         return onChunk.apply(this, chunk);
       },
   ),
@@ -129,6 +142,26 @@ export const lastingFaultMutants: readonly Mutant[] = [
     caughtBy: [MAJORITY_SERVES],
     patches: withoutLinkFloor,
     script: slowLeader(1000),
+  },
+  {
+    id: "pong-postpones-deadline",
+    bug: "Every pong gives a link below the floor more time, so it may never be closed.",
+    source: "ours: seed 1511892261",
+    caughtBy: [MAJORITY_SERVES],
+    patches: (countCall) => [
+      replace<Backlog["onPongSent"]>(
+        Backlog.prototype,
+        "onPongSent",
+        (onPongSent) =>
+          function (this: Backlog, nowMs) {
+            countCall();
+            const { limits } = this as unknown as { limits: LinkLimits };
+            Object.assign(this, { deadline: new PingDeadline(limits, nowMs) });
+            onPongSent.call(this, nowMs);
+          },
+      ),
+    ],
+    script: linksNearFloor,
   },
   {
     id: "hung-disk-stays-ready",
