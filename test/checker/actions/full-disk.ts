@@ -28,7 +28,7 @@ export const fullDisk: ActionKind<Params> = {
     if (!disk.has(IDENTITY_FILE) || isSpent) allowFailedStart(run, victim);
     // A named node without entries may discard its directory, and needs space for a new one.
     if (victim.naming !== null && victim.witness.durableIndex === 0) allowFailedStart(run, victim);
-    // So does one that replaces itself. It keeps its old files, and has no identity meanwhile.
+    // A named node that replaces itself also needs space. It has no identity until it rejoins.
     const isReplacing = () => victim.naming !== null && !disk.has(IDENTITY_FILE);
     run.exemptions.allowStop(victim, "noSpaceToStart", () => isFull(victim) && isReplacing());
     disk.capacityBytes = Number.POSITIVE_INFINITY;

@@ -258,7 +258,7 @@ export const slowHardwareMutants: readonly Mutant[] = [
   },
   {
     id: "pre-votes-held",
-    bug: "A slow voter sends its pre-votes after its sync, so two rivals always campaign together.",
+    bug: "A slow voter answers pre-votes after its sync, so two rivals always campaign together.",
     source: "ours: seed 1511892631",
     caughtBy: [PROGRESS],
     patches: (countCall) => [
