@@ -159,7 +159,10 @@ describe("a leader whose links are slow", () => {
   ])("is replaced at 100 kbit/s, with %i values of %i bytes to send", (count, bytes) => {
     const { followers, kit, leader } = slowDown(MEGABIT / 10);
     send(kit, leader, { count, bytes });
-    kit.get("key", { on: followers[0], timeoutMs: 8000 }).wait();
+    const read = kit.get("key", { on: followers[0], timeoutMs: 8000 });
+    // The old leader can still answer the read, over a link that has just reopened.
+    kit.until(() => followers.includes(kit.cluster.leader()), 8000);
+    read.wait();
     expect(kit.leader()).not.toBe(leader);
   });
 

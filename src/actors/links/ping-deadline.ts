@@ -1,13 +1,13 @@
 /**
- * Measures an inbound link while its ping is overdue. Data is waiting then, so the measured speed
- * is that of the link. Only a timely ping ends the measurement. A late one, or a burst that looks
- * fast, must not give a slow link more time.
+ * Decides when an inbound link has delayed its pings for too long. It measures the speed while a
+ * ping is outstanding. A late ping, or a short burst, does not give a slow link a new deadline.
  */
 import type { LinkLimits } from "./link-environment";
 
 export class PingDeadline {
+  /** When the last ping arrived, or the deadline was restarted. */
   #pingMs: number;
-  /** When the measurement began. Null while the pings are timely. */
+  /** When the measurement began. It skips two ping intervals, in which the link may be idle. */
   #sinceMs: number | null = null;
   #bytes = 0;
 
@@ -20,34 +20,36 @@ export class PingDeadline {
 
   onChunk(bytes: number, nowMs: number): void {
     this.#bytes += bytes;
-    const isNewlyOverdue = this.#sinceMs === null && this.#isOverdue(nowMs);
-    if (isNewlyOverdue || (this.#isDue(nowMs) && !this.#isSlow(nowMs))) this.restart(nowMs);
-  }
-
-  onPing(nowMs: number): void {
-    const { connection, largeMessageMs } = this.limits;
-    // The sender waits for the pong, so a long round trip also delays a ping.
-    const isTimely = nowMs - this.#pingMs <= 2 * connection.pingIntervalMs + largeMessageMs;
-    if (isTimely) this.#sinceMs = null;
-    this.#pingMs = nowMs;
-  }
-
-  /** Discards what has been measured. */
-  restart(nowMs: number): void {
-    this.#sinceMs = this.#isOverdue(nowMs) ? nowMs : null;
+    const isMeasuredFast = this.#isMeasured(nowMs) && !this.#isSlow(nowMs);
+    if (this.#sinceMs !== null && !isMeasuredFast) return;
+    const isOutstanding = nowMs - this.#pingMs > 2 * this.limits.connection.pingIntervalMs;
+    this.#sinceMs = isOutstanding ? nowMs : null;
     this.#bytes = 0;
   }
 
-  /** Whether the ping is overdue, and the link has been too slow for `silenceTimeoutMs`. */
+  onPing(nowMs: number): void {
+    if (this.#isPingLate(nowMs)) this.#pingMs = nowMs;
+    else this.restart(nowMs);
+  }
+
+  /** Has the effect of a timely ping. */
+  restart(nowMs: number): void {
+    this.#pingMs = nowMs;
+    this.#sinceMs = null;
+  }
+
   isMissed(nowMs: number): boolean {
-    return this.#isOverdue(nowMs) && this.#isDue(nowMs) && this.#isSlow(nowMs);
+    return this.#isPingLate(nowMs) && this.#isMeasured(nowMs) && this.#isSlow(nowMs);
   }
 
-  #isOverdue(nowMs: number): boolean {
-    return nowMs - this.#pingMs > 2 * this.limits.connection.pingIntervalMs;
+  /** A ping follows the previous pong, so this allows for a round trip of an election timeout. */
+  #isPingLate(nowMs: number): boolean {
+    const { connection, largeMessageMs } = this.limits;
+    const roundTripMsMax = Math.min(largeMessageMs, connection.silenceTimeoutMs);
+    return nowMs - this.#pingMs > 2 * connection.pingIntervalMs + roundTripMsMax;
   }
 
-  #isDue(nowMs: number): boolean {
+  #isMeasured(nowMs: number): boolean {
     return nowMs - (this.#sinceMs ?? nowMs) > this.limits.connection.silenceTimeoutMs;
   }
 

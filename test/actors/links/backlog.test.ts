@@ -50,7 +50,7 @@ test("a pong for a burst gives a slow link no more time", () => {
 });
 
 test("late pings do not keep a slow link open", () => {
-  expect(closedAtMs({ kbits: 180, isPing: every(4900) })).toBe(7000);
+  expect(closedAtMs({ kbits: 180, isPing: every(4900) })).toBe(8000);
 });
 
 test("late pings do not close a link above the floor", () => {
@@ -59,6 +59,11 @@ test("late pings do not close a link above the floor", () => {
 
 test("an idle link with round trips of over 1 s stays open", () => {
   expect(closedAtMs({ kbits: 8, isPing: every(2200) })).toBeNull();
+});
+
+test("one late ping does not close such a link", () => {
+  const isPing = (nowMs) => nowMs >= 3200 && (nowMs - 3200) % 2200 === 0;
+  expect(closedAtMs({ kbits: 8, isPing })).toBeNull();
 });
 
 test("a slow link is no contact if its packets arrive at uneven intervals", () => {

@@ -2,7 +2,7 @@
 import { HungDiskDetector } from "../../../src/actors/health/hung-disk-detector";
 import { Backlog } from "../../../src/actors/links/backlog";
 import type { LinkLimits } from "../../../src/actors/links/link-environment";
-import { PingDeadline } from "../../../src/actors/links/ping-deadline";
+import type { PingDeadline } from "../../../src/actors/links/ping-deadline";
 import { updated } from "../../../src/machines/raft/context";
 import {
   BACKOFF_DOUBLINGS_MAX,
@@ -155,8 +155,7 @@ export const lastingFaultMutants: readonly Mutant[] = [
         (onPongSent) =>
           function (this: Backlog, nowMs) {
             countCall();
-            const { limits } = this as unknown as { limits: LinkLimits };
-            Object.assign(this, { deadline: new PingDeadline(limits, nowMs) });
+            (this as unknown as { deadline: PingDeadline }).deadline.restart(nowMs);
             onPongSent.call(this, nowMs);
           },
       ),
