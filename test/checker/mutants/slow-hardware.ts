@@ -280,7 +280,7 @@ export const slowHardwareMutants: readonly Mutant[] = [
       ),
     },
     script: {
-      ...onSlowHardware({ syncMs: 1200, roundTripMs: 600 }, 5, (stage) => failOver(stage, 35_000)),
+      ...onSlowHardware({ syncMs: 1200, roundTripMs: 600 }, 7, (stage) => failOver(stage, 35_000)),
       seedsMax: 10,
     },
   },
