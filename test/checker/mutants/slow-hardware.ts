@@ -254,7 +254,10 @@ export const slowHardwareMutants: readonly Mutant[] = [
     source: "ours",
     caughtBy: [PROGRESS],
     actions: { drawElectionTimeout: rule(drawPreVoteTimeout) },
-    script: slowRivals,
+    script: {
+      ...onSlowHardware({ syncMs: 1200, roundTripMs: 1000 }, 7, (stage) => failOver(stage, 45_000)),
+      seedsMax: 10,
+    },
   },
   {
     id: "pre-votes-held",
