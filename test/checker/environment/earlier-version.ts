@@ -25,6 +25,8 @@ const LEVEL_5_LIMITS = { proposedLevelMax: THIRD_RELEASE_LEVEL };
 
 export class EarlierVersion {
   onUpgraded: (node: SimulatedNode) => void = () => {};
+  /** Members that were absent when a cluster without writes raised its level. They must upgrade. */
+  readonly leftBehind = new Set<NodeId>();
   readonly #nodes = new Set<NodeId>();
 
   /** The first `founders` nodes are of this version. */

@@ -101,7 +101,7 @@ function raisesAbove(entry: LogEntry, level: number): boolean {
 export const earlierVersion: Invariant = {
   name: BACKWARD_COMPATIBILITY,
   watch: ({ cluster, earlier }, violate) => {
-    const leftBehind = new Set<NodeId>();
+    const { leftBehind } = earlier;
     const isLinked = (one: NodeId, other: NodeId) =>
       cluster.network.linkOf(one, other) !== null && cluster.network.linkOf(other, one) !== null;
     return {
