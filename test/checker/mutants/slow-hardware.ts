@@ -1,6 +1,6 @@
 /** Clusters with default flags on slow hardware, and bugs that mistake slow for dead. */
 import { createHash } from "node:crypto";
-import { Outbox } from "../../../src/actors/dispatch/effect-runner";
+import { EffectRunner, Outbox } from "../../../src/actors/dispatch/effect-runner";
 import { Roster } from "../../../src/actors/enrollment/roster";
 import { ProgressMonitor } from "../../../src/actors/health/progress-monitor";
 import { defaultLimits } from "../../../src/actors/limits";
@@ -124,6 +124,25 @@ const slowDecidingVoter = onSlowHardware({ syncMs: 5000 }, 5, ({ demand, kit }) 
   // Two syncs for each of two terms, and one for the first entry.
   demand(PROGRESS, () => hasCommitted(kit), 5 * 5000 + 2 * SPARE_MS);
 });
+
+/** Holds messages of this type during a sync of the hard state, instead of dropping them. */
+const holding = (type: "PreVote" | "PreVoteReply") => (countCall: () => void) => [
+  replace<EffectRunner["run"]>(
+    EffectRunner.prototype,
+    "run",
+    (run) =>
+      function (this: EffectRunner, effect) {
+        if (effect.type !== "send" || effect.message.type !== type) return run.call(this, effect);
+        countCall();
+        const restore = replace(Outbox.prototype, "isHolding", () => () => false);
+        try {
+          run.call(this, effect);
+        } finally {
+          restore();
+        }
+      },
+  ),
+];
 
 export const slowRivals = onSlowHardware({ syncMs: 400, roundTripMs: 300 }, 5, failOver);
 export const distantVoters = onSlowHardware({ roundTripMs: 1000 }, 3, failOver);
@@ -264,13 +283,20 @@ export const slowHardwareMutants: readonly Mutant[] = [
     bug: "A slow voter answers pre-votes after its sync, so two rivals always campaign together.",
     source: "ours: seed 1511892631",
     caughtBy: [PROGRESS],
-    patches: (countCall) => [
-      replace<Outbox["isHolding"]>(Outbox.prototype, "isHolding", () => () => {
-        countCall();
-        return false;
-      }),
-    ],
+    patches: holding("PreVoteReply"),
     script: { ...slowDecidingVoter, seedsMax: 5 },
+  },
+  {
+    id: "pre-vote-requests-held",
+    bug: "A slow voter sends a pre-vote together with its vote, and deposes the new leader.",
+    source: "ours: seed 981430163",
+    caughtBy: [PROGRESS],
+    patches: holding("PreVote"),
+    script: {
+      // One term suffices: the candidate's vote, a voter's term and vote, and the first entry.
+      ...onSlowHardware({ syncMs: 5000 }, 7, (stage) => failOver(stage, 4 * 5000 + SPARE_MS)),
+      seedsMax: 6,
+    },
   },
   {
     id: "first-entry-resets-backoff",
