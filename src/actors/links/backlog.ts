@@ -46,7 +46,7 @@ export class Backlog {
   ) {
     this.#withinFrames = { sinceMs: nowMs, bytes: 0 };
     this.#sincePong = { sinceMs: nowMs, bytes: 0 };
-    this.deadline = new PingDeadline(limits, nowMs);
+    this.deadline = new PingDeadline(limits);
     this.#lastChunkMs = nowMs;
     this.#completedMs = nowMs;
   }
@@ -55,11 +55,9 @@ export class Backlog {
   onChunk(bytes: number, continuesFrame: boolean, nowMs: number): BacklogSignal | null {
     const { backlogReportMs, connection } = this.limits;
     const sample = this.#withinFrames;
-    this.deadline.onChunk(bytes, nowMs);
-    if (nowMs - this.#lastChunkMs > connection.pingIntervalMs) {
-      this.#resumedMs = nowMs;
-      this.deadline.restart(nowMs);
-    }
+    const elapsedMs = nowMs - this.#lastChunkMs;
+    if (elapsedMs > connection.pingIntervalMs) this.#resumedMs = nowMs;
+    else this.deadline.onChunk(bytes, elapsedMs);
     this.#lastChunkMs = nowMs;
     sample.bytes += bytes;
     this.#sincePong.bytes += bytes;
@@ -76,7 +74,7 @@ export class Backlog {
   }
 
   onPing(): void {
-    this.deadline.onPing(this.#lastChunkMs);
+    this.deadline.onPing();
     this.#excusedMs = null;
   }
 
@@ -102,8 +100,8 @@ export class Backlog {
       if (isLarge) this.#excusedMs = nowMs;
       else if (this.#completedMs - this.#excusedMs > largeMessageMs) return "tooSlow";
     }
-    if (isLarge) this.deadline.restart(nowMs);
-    if (this.deadline.isMissed(nowMs)) return "tooSlow";
+    if (isLarge) this.deadline.restart();
+    if (this.deadline.isMissed()) return "tooSlow";
     if (nowMs - this.#sincePong.sinceMs <= 2 * connection.pingIntervalMs) return null;
     if (this.#missingBytes(this.#sincePong, nowMs) <= 0) return "keepAlive";
     if (!isLarge) return null;

@@ -1,59 +1,60 @@
 /**
- * Decides when an inbound link has delayed its pings for too long. It measures the speed while a
- * ping is outstanding. A late ping, or a short burst, does not give a slow link a new deadline.
+ * Decides when an inbound link has delayed its pings for too long. A ping follows the previous pong
+ * by one interval. It is *overdue* after two intervals, and *late* if it takes longer than the
+ * sender itself waits for a pong.
+ *
+ * The speed is measured only while a ping is overdue, because the link may otherwise be idle. The
+ * measurement continues across late pings, bursts and pauses, so none of them gives a slow link a
+ * new deadline.
  */
 import type { LinkLimits } from "./link-environment";
 
 export class PingDeadline {
-  /** When the last ping arrived, or the deadline was restarted. */
-  #pingMs: number;
-  /** When the measurement began. It skips two ping intervals, in which the link may be idle. */
-  #sinceMs: number | null = null;
-  #bytes = 0;
+  /** The time since the last ping, without pauses. */
+  #waitedMs = 0;
+  readonly #sample = { ms: 0, bytes: 0 };
 
-  constructor(
-    private readonly limits: LinkLimits,
-    nowMs: number,
-  ) {
-    this.#pingMs = nowMs;
+  constructor(private readonly limits: LinkLimits) {}
+
+  /** `elapsedMs` is the time since the previous chunk. Omit a chunk that ends a pause. */
+  onChunk(bytes: number, elapsedMs: number): void {
+    this.#waitedMs += elapsedMs;
+    if (this.#waitedMs <= 2 * this.limits.connection.pingIntervalMs) return;
+    this.#sample.ms += elapsedMs;
+    this.#sample.bytes += bytes;
+    if (this.#isMeasured() && !this.#isSlow()) this.#clearSample();
   }
 
-  onChunk(bytes: number, nowMs: number): void {
-    this.#bytes += bytes;
-    const isMeasuredFast = this.#isMeasured(nowMs) && !this.#isSlow(nowMs);
-    if (this.#sinceMs !== null && !isMeasuredFast) return;
-    const isOutstanding = nowMs - this.#pingMs > 2 * this.limits.connection.pingIntervalMs;
-    this.#sinceMs = isOutstanding ? nowMs : null;
-    this.#bytes = 0;
+  onPing(): void {
+    if (!this.#isPingLate()) this.#clearSample();
+    this.#waitedMs = 0;
   }
 
-  onPing(nowMs: number): void {
-    if (this.#isPingLate(nowMs)) this.#pingMs = nowMs;
-    else this.restart(nowMs);
+  /** Has the effect of a ping that is not late. */
+  restart(): void {
+    this.#clearSample();
+    this.#waitedMs = 0;
   }
 
-  /** Has the effect of a timely ping. */
-  restart(nowMs: number): void {
-    this.#pingMs = nowMs;
-    this.#sinceMs = null;
+  isMissed(): boolean {
+    return this.#isPingLate() && this.#isMeasured() && this.#isSlow();
   }
 
-  isMissed(nowMs: number): boolean {
-    return this.#isPingLate(nowMs) && this.#isMeasured(nowMs) && this.#isSlow(nowMs);
+  #clearSample(): void {
+    this.#sample.ms = 0;
+    this.#sample.bytes = 0;
   }
 
-  /** A ping follows the previous pong, so this allows for a round trip of an election timeout. */
-  #isPingLate(nowMs: number): boolean {
-    const { connection, largeMessageMs } = this.limits;
-    const roundTripMsMax = Math.min(largeMessageMs, connection.silenceTimeoutMs);
-    return nowMs - this.#pingMs > 2 * connection.pingIntervalMs + roundTripMsMax;
+  #isPingLate(): boolean {
+    const { pingIntervalMs, silenceTimeoutMs } = this.limits.connection;
+    return this.#waitedMs > pingIntervalMs + silenceTimeoutMs;
   }
 
-  #isMeasured(nowMs: number): boolean {
-    return nowMs - (this.#sinceMs ?? nowMs) > this.limits.connection.silenceTimeoutMs;
+  #isMeasured(): boolean {
+    return this.#sample.ms > this.limits.connection.silenceTimeoutMs;
   }
 
-  #isSlow(nowMs: number): boolean {
-    return this.#bytes < this.limits.linkBytesPerMsMin * (nowMs - (this.#sinceMs ?? nowMs));
+  #isSlow(): boolean {
+    return this.#sample.bytes < this.limits.linkBytesPerMsMin * this.#sample.ms;
   }
 }

@@ -30,11 +30,14 @@ test("a pause of either process is not taken for a slow link", () => {
   expect(receive({ kbits: 8, messageBytes: 50, fromMs: 5500 })).toEqual([]);
 });
 
+const never = (_) => false;
+
 /** Returns when a link with small messages is closed, or null if it is open after 20 s. */
-function closedAtMs({ kbits, isPing = (_) => false, isPong = (_) => false }) {
+function closedAtMs({ kbits, isPing = never, isPong = never, isIdle = never, isPaused = never }) {
   const backlog = new Backlog(defaultLinkLimits, 0);
   for (let nowMs = 100; nowMs <= 20_000; nowMs += 100) {
-    const signal = backlog.onChunk((100 * kbits) / 8, false, nowMs);
+    if (isPaused(nowMs)) continue;
+    const signal = backlog.onChunk(isIdle(nowMs) ? 100 : (100 * kbits) / 8, false, nowMs);
     if (signal === "tooSlow") return nowMs;
     backlog.onFrameCompleted();
     if (isPing(nowMs)) backlog.onPing();
@@ -46,23 +49,32 @@ function closedAtMs({ kbits, isPing = (_) => false, isPong = (_) => false }) {
 const every = (periodMs) => (nowMs) => nowMs % periodMs === 0;
 
 test("a pong for a burst gives a slow link no more time", () => {
-  expect(closedAtMs({ kbits: 180, isPong: every(3000) })).toBe(5200);
+  expect(closedAtMs({ kbits: 180, isPong: every(3000) })).toBe(5100);
 });
 
 test("late pings do not keep a slow link open", () => {
-  expect(closedAtMs({ kbits: 180, isPing: every(4900) })).toBe(8000);
+  expect(closedAtMs({ kbits: 180, isPing: every(4900) })).toBe(9000);
 });
 
 test("late pings do not close a link above the floor", () => {
   expect(closedAtMs({ kbits: 208, isPing: every(4900) })).toBeNull();
 });
 
-test("an idle link with round trips of over 1 s stays open", () => {
-  expect(closedAtMs({ kbits: 8, isPing: every(2200) })).toBeNull();
+test("idle time after a late ping does not count against a link above the floor", () => {
+  const isIdle = (nowMs) => nowMs % 4900 <= 1500;
+  expect(closedAtMs({ kbits: 208, isPing: every(4900), isIdle })).toBeNull();
+});
+
+test("repeated pauses do not keep a slow link open", () => {
+  expect(closedAtMs({ kbits: 100, isPaused: (nowMs) => nowMs % 4800 > 3600 })).toBe(6300);
+});
+
+test.each([1200, 2900])("an idle link with round trips of %i ms stays open", (roundTripMs) => {
+  expect(closedAtMs({ kbits: 8, isPing: every(1000 + roundTripMs) })).toBeNull();
 });
 
 test("one late ping does not close such a link", () => {
-  const isPing = (nowMs) => nowMs >= 3200 && (nowMs - 3200) % 2200 === 0;
+  const isPing = (nowMs) => nowMs >= 4200 && (nowMs - 4200) % 2200 === 0;
   expect(closedAtMs({ kbits: 8, isPing })).toBeNull();
 });
 

@@ -155,7 +155,7 @@ export const lastingFaultMutants: readonly Mutant[] = [
         (onPongSent) =>
           function (this: Backlog, nowMs) {
             countCall();
-            (this as unknown as { deadline: PingDeadline }).deadline.restart(nowMs);
+            (this as unknown as { deadline: PingDeadline }).deadline.restart();
             onPongSent.call(this, nowMs);
           },
       ),
