@@ -15,7 +15,7 @@ import { PingDeadline } from "./ping-deadline";
 export type BacklogSignal =
   /** A message is crossing the link. That takes the place of heartbeats, on both nodes. */
   | "contact"
-  /** The ping is late. An unsolicited pong keeps the sender from reconnecting. */
+  /** The ping is overdue. An unsolicited pong keeps the sender from reconnecting. */
   | "keepAlive"
   | "tooSlow";
 

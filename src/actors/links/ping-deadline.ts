@@ -1,7 +1,7 @@
 /**
  * Decides when an inbound link has delayed its pings for too long. A ping follows the previous pong
- * by one interval. It is *overdue* after two intervals, and *late* if it takes longer than the
- * sender itself waits for a pong.
+ * by one interval. It is *overdue* after two intervals, and *late* after one interval plus the
+ * sender's timeout for a pong. A *pause* is more than an interval without any data.
  *
  * The speed is measured only while a ping is overdue, because the link may otherwise be idle. The
  * measurement continues across late pings, bursts and pauses, so none of them gives a slow link a
