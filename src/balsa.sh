@@ -26,11 +26,12 @@ esac
 # Settings of the runtime in the environment or the current folder belong to other programs.
 unset NODE_OPTIONS $(env | LC_ALL=C sed -n '/^BUN_RUNTIME_TRANSPILER_CACHE_PATH=/d
   s/^\(BUN_[A-Za-z0-9_]*\)=.*/\1/p')
-# A node compiles its code early; see program/process/early-compilation.ts.
+# The settings of a node; see program/process/runtime-settings.ts.
 case $1 in
   serve | restore)
     export BUN_JSC_thresholdForOptimizeAfterWarmUp=20 \
-      BUN_JSC_thresholdForOptimizeAfterLongWarmUp=20 BUN_JSC_thresholdForOptimizeSoon=20
+      BUN_JSC_thresholdForOptimizeAfterLongWarmUp=20 BUN_JSC_thresholdForOptimizeSoon=20 \
+      UV_THREADPOOL_SIZE="${UV_THREADPOOL_SIZE:-8}"
     ;;
 esac
 

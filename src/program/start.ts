@@ -1,6 +1,7 @@
 /** Loads the part of `balsa` that a command needs. This module is the entry point of the bundle. */
-import { deferCompilation, restartBinary } from "./process/early-compilation";
+import { deferCompilation } from "./process/early-compilation";
 import { readInheritance } from "./process/inheritance";
+import { restartBinary } from "./process/runtime-settings";
 import { listenForStop } from "./process/stop-signals";
 
 /** Runs `balsa` with arguments that exclude the program name, and returns the exit code. */

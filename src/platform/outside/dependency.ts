@@ -3,9 +3,9 @@
  * and name lookups. Any of them can block forever, as a mount does when its server is gone.
  *
  * Such a call must run neither on the main thread nor in the runtime's pool, which also syncs the
- * log and has only one thread for each core. So it runs synchronously on a worker thread. A blocked
- * call cannot be cancelled, so each dependency has at most one unfinished call, which bounds the
- * number of threads. Its work resumes when that call returns.
+ * log and has few threads. So it runs synchronously on a worker thread. A blocked call cannot be
+ * cancelled, so each dependency has at most one unfinished call, which bounds the number of
+ * threads. Its work resumes when that call returns.
  */
 import type { HungDependency } from "../../base/hung-dependency";
 import type { Tasks } from "./tasks";

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { StartupError } from "../../model/errors";
 import { lockDirectory } from "../../platform/directory-lock";
 import { IS_COMPILED } from "../cli/invocation";
-import { COMPILER_ENV } from "../process/early-compilation";
+import { RUNTIME_ENV } from "../process/runtime-settings";
 import { adviseReplacement, describeRunning, devCommand } from "./advice";
 import { type Layout, supervisorOf } from "./layout";
 import {
@@ -22,7 +22,7 @@ import {
 
 /** Makes the allocator keep freed memory for reuse. */
 const ALLOCATOR_ENV = { MIMALLOC_PURGE_DELAY: "-1", MIMALLOC_PURGE_HOLES: "0" };
-const RUNTIME_ENV = { ...ALLOCATOR_ENV, ...COMPILER_ENV };
+const DEFAULT_ENV = { ...ALLOCATOR_ENV, ...RUNTIME_ENV };
 /** The flags with which `balsa.sh` makes Bun ignore the settings of the current folder. */
 const ISOLATION_FLAG = /^--(no-env-file$|config=|tsconfig-override=)/;
 /** Matches the last line of a node whose data directory is not the one that the cluster knows. */
@@ -157,7 +157,7 @@ export class Supervisor {
     if (this.#isStopping) throw new Error("the cluster is stopping");
     if (this.#children.has(id)) throw new Error(`node ${id} is already running`);
     const spawned: Process = Bun.spawn([...ownProgram(), "dev-node", ...this.layout.flags(id)], {
-      env: { ...RUNTIME_ENV, ...process.env, ...(token && { BALSA_TOKEN: token }) },
+      env: { ...DEFAULT_ENV, ...process.env, ...(token && { BALSA_TOKEN: token }) },
       stdio: ["ignore", "pipe", "pipe"],
       ipc: (message: NodeMessage) => {
         if (message === "listening") this.#sendPartition(id, spawned);

@@ -1,11 +1,13 @@
 /**
  * Hangs each call that a node makes outside its data directory, on a machine with two I/O threads.
  * Writes continue, `why` names the cause, the work resumes afterwards, and SIGTERM stops the node.
+ * Hung syncs of other files in the data directory do not delay the log either.
  */
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { RUNTIME_ENV } from "../../../src/program/process/runtime-settings";
 import { credentialsOf } from "../../support/certificates";
 import { hasPrograms, requires } from "../../support/requirements";
 import { EVENT_MS_MAX } from "../../support/timeouts";
@@ -180,4 +182,23 @@ test.if(canHang)("a certificate is reloaded after a pipe has taken its place", (
     renewCertificate(cluster.folder);
     await whileWriting(cluster, "the reload", () => DEPENDENCIES.tls.progress(rig) > 1);
   }),
+);
+
+test.if(canHang && hasPrograms({ taskset: "util-linux" }))(
+  "a node with one core commits while the syncs of its journal and durable mark hang",
+  () => {
+    const core = /Cpus_allowed_list:\s*(\d+)/.exec(readFileSync("/proc/self/status", "utf8"))?.[1];
+    const wrapper = (_: number, folder: string) => [
+      ...["taskset", "-c", `${core}`, "env", `LD_PRELOAD=${library}`, `HANGS=${folder}`],
+      ...Object.entries(RUNTIME_ENV).map((entry) => entry.join("=")),
+    ];
+    return withCluster({ size: 1, wrapper }, async (cluster) => {
+      const blocked = join(cluster.folder, "fdatasync.blocked");
+      writeFileSync(blocked, "");
+      writeFileSync(join(cluster.folder, "fdatasync.on"), "/journal-\n/hard-state");
+      await whileWriting(cluster, "both syncs to hang", () => readFileSync(blocked).length === 2);
+      await cluster.write(cluster.node(1), "key", "afterwards");
+      rmSync(join(cluster.folder, "fdatasync.on"));
+    });
+  },
 );

@@ -1,5 +1,5 @@
 // A preloaded library that makes calls hang, as a lost mount or name server does. While the file
-// $HANGS/CALL.on exists, CALL blocks for every path or host name that contains the file's text.
+// $HANGS/CALL.on exists, CALL blocks for every path or host name that contains one of its lines.
 // A blocked call appends a byte to $HANGS/CALL.blocked. Names under ".test" resolve to 127.0.0.1.
 //
 // Bun makes most system calls without the C library, so seccomp passes them to a thread here.
@@ -24,7 +24,7 @@ static const struct { int number; const char *name; int path; } CALLS[] = {
     {SYS_write, "write", -1},    {SYS_pwrite64, "write", -1},  {SYS_fsync, "fsync", -1},
     {SYS_close, "close", -1},    {SYS_fstat, "stat", -1},      {SYS_statx, "stat", -1},
     {SYS_mkdirat, "mkdir", 1},   {SYS_renameat, "rename", 1},  {SYS_unlinkat, "unlink", 1},
-    {SYS_getdents64, "readdir", -1},
+    {SYS_getdents64, "readdir", -1}, {SYS_fdatasync, "fdatasync", -1},
 #ifdef SYS_mkdir
     {SYS_mkdir, "mkdir", 0},     {SYS_rename, "rename", 0},    {SYS_unlink, "unlink", 0},
 #endif
@@ -41,9 +41,12 @@ static int hangs(const char *call, const char *subject) {
   char text[256] = {0};
   int control = open_control(call, "on", O_RDONLY);
   if (control < 0) return 0;
-  int length = read(control, text, sizeof text - 1);
+  read(control, text, sizeof text - 1);
   close(control);
-  return length > 0 && strstr(subject, text) != NULL;
+  for (char *rest, *line = strtok_r(text, "\n", &rest); line; line = strtok_r(NULL, "\n", &rest)) {
+    if (strstr(subject, line) != NULL) return 1;
+  }
+  return 0;
 }
 
 static void count_blocked(const char *call) {

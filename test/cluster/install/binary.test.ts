@@ -12,17 +12,17 @@ import {
 } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
-import { COMPILER_ENV } from "../../../src/program/process/early-compilation";
+import { RUNTIME_ENV } from "../../../src/program/process/runtime-settings";
 import { VERSION } from "../../../src/program/process/version";
 import { projectRoot } from "../../architecture/source";
 import { hasPrograms, requires } from "../../support/requirements";
 import { EVENT_MS_MAX } from "../../support/timeouts";
-import { compilerEnvOf } from "../harness/compiler-env";
 import { eventually, pause } from "../harness/deadline";
 import { cleanEnvironment } from "../harness/node-process";
 import { expectPlaygroundAt, withPlaygroundCommand } from "../harness/playground-files";
 import { freePort } from "../harness/ports";
 import { expectReport } from "../harness/report-command";
+import { runtimeEnvOf } from "../harness/runtime-env";
 
 const USER = 12_345;
 /** Several times the idle timeout of a node that is low on file descriptors. */
@@ -104,7 +104,7 @@ test.skipIf(!canIsolate)(
     const [pid = ""] = Bun.spawnSync(["pgrep", "-P", `${outer.pid}`])
       .stdout.toString()
       .split("\n");
-    expect(compilerEnvOf(Number(pid))).toEqual(COMPILER_ENV);
+    expect(runtimeEnvOf(Number(pid))).toEqual(RUNTIME_ENV);
     process.kill(Number(pid), "SIGTERM");
     expect(await outer.exited).toBe(0);
   },

@@ -1,15 +1,15 @@
-/** The launcher tunes the compiler of a node, and of no other command. */
+/** The launcher tunes the runtime of a node, and of no other command. */
 import { expect, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { COMPILER_ENV } from "../../src/program/process/early-compilation";
+import { RUNTIME_ENV } from "../../src/program/process/runtime-settings";
 import { projectRoot } from "../architecture/source";
 import { requires } from "../support/requirements";
-import { compilerEnvOf } from "./harness/compiler-env";
 import { eventually } from "./harness/deadline";
 import { cleanEnvironment } from "./harness/node-process";
 import { freePort } from "./harness/ports";
+import { runtimeEnvOf } from "./harness/runtime-env";
 
 const START_MS_MAX = 60_000;
 const launcher = join(projectRoot, "src/balsa.sh");
@@ -17,7 +17,7 @@ const launcher = join(projectRoot, "src/balsa.sh");
 test.if(requires(process.platform === "linux", "not Linux"))(
   "a node gets the settings, and the command of lock does not",
   async () => {
-    const folder = mkdtempSync(join(tmpdir(), "balsa-compiler-"));
+    const folder = mkdtempSync(join(tmpdir(), "balsa-runtime-"));
     const api = `127.0.0.1:${freePort()}`;
     const env = { ...cleanEnvironment(), BALSA_ENDPOINTS: api };
     const flags = ["--api", api, "--peer", `127.0.0.1:${freePort()}`, "--data", folder];
@@ -28,7 +28,7 @@ test.if(requires(process.platform === "linux", "not Linux"))(
     try {
       const isReady = async () => (await fetch(`http://${api}/readyz`)).ok || null;
       await eventually("a node that is ready", START_MS_MAX, isReady);
-      expect(compilerEnvOf(node.pid)).toEqual(COMPILER_ENV);
+      expect(runtimeEnvOf(node.pid)).toEqual(RUNTIME_ENV);
       const lock = Bun.spawn([launcher, "lock", "serve", "--", "env"], { env });
       const printed = await lock.stdout.text();
       expect(printed).toContain(`BALSA_ENDPOINTS=${api}`);
