@@ -16,9 +16,16 @@ const BCRYPT_HASH = { algorithm: "bcrypt", cost: 10 } as const;
 /** Generates a new key pair. */
 export function createCryptography(): Cryptography {
   const { privateKey, publicKey } = generateKeyPairSync("ed25519");
+  let hashing: Promise<unknown> = Promise.resolve();
   return {
     randomBytes: (length) => randomBytes(length),
-    hashPassword,
+    // One at a time, because each takes 19 MiB and a thread of the pool that syncs the log.
+    hashPassword(password, scheme) {
+      const hashed = hashing.then(() => hashPassword(password, scheme));
+      // The caller gets the error; the next hash only waits.
+      hashing = hashed.catch(() => {});
+      return hashed;
+    },
     verifyPassword,
     publicKey: publicKey.export({ format: "der", type: "spki" }).toString("base64"),
     sign: (text) => sign(null, Buffer.from(text), privateKey).toString("base64url"),

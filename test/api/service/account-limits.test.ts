@@ -71,3 +71,11 @@ test("roles and permissions are sorted, and those of one span are combined", asy
     permission("c"),
   ]);
 });
+
+test("accounts that are added concurrently cost one hash each", async () => {
+  let hashes = 0;
+  const hashPassword = async () => `hash ${++hashes}`;
+  const { call } = testService({ cryptography: { ...createCryptography(), hashPassword } });
+  await Promise.all(words(5).map((name) => call(account({}, { name, ...password(8) }))));
+  expect(hashes).toBe(5);
+});

@@ -88,7 +88,10 @@ export const accountHandlers: Handlers<
   disableAuth: (caller) =>
     updateAccess(caller, async (access) => [{ ...access, isEnabled: false }, {}]),
 
-  addAccount: (caller, request) => updateAccess(caller, (access) => add(caller, access, request)),
+  addAccount(caller, request) {
+    const hash = createHasher(caller);
+    return updateAccess(caller, (access) => add(caller, access, request, hash));
+  },
 
   setRights: (caller, { name, rights }) =>
     updateAccess(caller, async (access) => {
@@ -99,7 +102,7 @@ export const accountHandlers: Handlers<
   /** The account gets a new ID, which invalidates all sessions of the old password. */
   setPassword(caller, request) {
     const { name } = request;
-    let authMethod: AuthMethod | undefined;
+    const hash = createHasher(caller);
     return updateAccess(caller, async (access) => {
       const old = findAccount(access, name);
       if (old.authMethod.kind !== "password") {
@@ -115,7 +118,7 @@ export const accountHandlers: Handlers<
       }
       // A user that came from etcd keeps bcrypt, so that it can move back.
       const scheme = isBcrypt(old.authMethod.hash) ? "bcrypt" : "argon2id";
-      authMethod ??= { kind: "password", hash: await hashPassword(caller, { scheme, ...request }) };
+      const authMethod = { kind: "password", hash: await hash({ scheme, ...request }) } as const;
       const account = { ...old, id: accountId(access.lastId + 1), authMethod };
       const accounts = [...others, account];
       return [{ ...access, accounts, lastId: account.id }, { account: toAccountInfo(account) }];
@@ -131,7 +134,12 @@ export const accountHandlers: Handlers<
 
 export const PASSWORD_RULE = `a password has 1 to ${PASSWORD_LENGTH_MAX} characters`;
 
-async function add(caller: Caller, access: Access, requested: AccountRequest) {
+async function add(
+  caller: Caller,
+  access: Access,
+  requested: AccountRequest,
+  hash: Hasher = createHasher(caller),
+) {
   const { clock, cryptography } = caller.environment;
   const { acceptsCertificate = false, name, rights, roles = [] } = requested;
   const { accounts, lastId } = access;
@@ -147,7 +155,7 @@ async function add(caller: Caller, access: Access, requested: AccountRequest) {
     ...normalizeRights(rights),
     roles: normalizeRoleNames(access, roles),
     acceptsCertificate,
-    authMethod: await createAuthMethod(caller, requested.authMethod, token),
+    authMethod: await createAuthMethod(requested.authMethod, token, hash),
   };
   if (isExpired(account, clock)) {
     throw invalidRequest("the token's expiry is in the past; check the clocks");
@@ -157,18 +165,29 @@ async function add(caller: Caller, access: Access, requested: AccountRequest) {
 }
 
 async function createAuthMethod(
-  caller: Caller,
   requested: NewAuthMethod,
   token: string | null,
+  hash: Hasher,
 ): Promise<AuthMethod> {
   switch (requested.kind) {
     case "token":
       return { kind: "token", hash: hashToken(token ?? ""), expiresMs: requested.expiresMs };
     case "password":
-      return { kind: "password", hash: await hashPassword(caller, requested) };
+      return { kind: "password", hash: await hash(requested) };
     case "certificate":
       return { kind: "certificate" };
   }
+}
+
+type Hasher = (secret: NewPassword) => Promise<string>;
+
+/** Hashes the password of a request only once, however often its update is retried. */
+function createHasher(caller: Caller): Hasher {
+  let hashed: Promise<string> | undefined;
+  return (secret) => {
+    hashed ??= hashPassword(caller, secret);
+    return hashed;
+  };
 }
 
 async function hashPassword(caller: Caller, secret: NewPassword): Promise<string> {
