@@ -24,14 +24,14 @@ case " $* " in
 esac
 
 # Settings of the runtime in the environment or the current folder belong to other programs.
-unset NODE_OPTIONS $(env | LC_ALL=C sed -n '/^BUN_RUNTIME_TRANSPILER_CACHE_PATH=/d
+unset NODE_OPTIONS UV_THREADPOOL_SIZE $(env | LC_ALL=C sed -n '/^BUN_RUNTIME_TRANSPILER_CACHE_PATH=/d
   s/^\(BUN_[A-Za-z0-9_]*\)=.*/\1/p')
 # The settings of a node; see program/process/runtime-settings.ts.
 case $1 in
   serve | restore)
     export BUN_JSC_thresholdForOptimizeAfterWarmUp=20 \
       BUN_JSC_thresholdForOptimizeAfterLongWarmUp=20 BUN_JSC_thresholdForOptimizeSoon=20 \
-      UV_THREADPOOL_SIZE="${UV_THREADPOOL_SIZE:-8}"
+      UV_THREADPOOL_SIZE=9
     ;;
 esac
 

@@ -19,10 +19,10 @@ test.if(requires(process.platform === "linux", "not Linux"))(
   async () => {
     const folder = mkdtempSync(join(tmpdir(), "balsa-runtime-"));
     const api = `127.0.0.1:${freePort()}`;
-    const env = { ...cleanEnvironment(), BALSA_ENDPOINTS: api };
+    const env = { ...cleanEnvironment(), BALSA_ENDPOINTS: api, UV_THREADPOOL_SIZE: "3" };
     const flags = ["--api", api, "--peer", `127.0.0.1:${freePort()}`, "--data", folder];
     const node = Bun.spawn([launcher, "serve", ...flags], {
-      env: cleanEnvironment(),
+      env: { ...cleanEnvironment(), UV_THREADPOOL_SIZE: "2" },
       stderr: "ignore",
     });
     try {
@@ -33,6 +33,7 @@ test.if(requires(process.platform === "linux", "not Linux"))(
       const printed = await lock.stdout.text();
       expect(printed).toContain(`BALSA_ENDPOINTS=${api}`);
       expect(printed).not.toContain("BUN_JSC_");
+      expect(printed).toContain("UV_THREADPOOL_SIZE=3\n");
     } finally {
       node.kill("SIGKILL");
       await node.exited;

@@ -7,10 +7,10 @@ export const RUNTIME_ENV = {
   ...COMPILER_ENV,
   /**
    * A sync of the log must not wait for a thread. By default there is only one for each core, and
-   * seven other jobs can hold one each: syncs of the hard state, the journal, the disk reserve, a
-   * new and a received snapshot, the removal of a file, and a password check.
+   * eight other slow jobs can hold one each: syncs of the hard state, the journal, the reserve,
+   * a new and a received snapshot; the removal of a file; hashing and checking a password.
    */
-  UV_THREADPOOL_SIZE: "8",
+  UV_THREADPOOL_SIZE: "9",
 };
 
 /**

@@ -25,7 +25,7 @@ const LEVEL_5_LIMITS = { proposedLevelMax: THIRD_RELEASE_LEVEL };
 
 export class EarlierVersion {
   onUpgraded: (node: SimulatedNode) => void = () => {};
-  /** Members that were absent when a cluster without writes raised its level. They must upgrade. */
+  /** Members that need an upgrade, because a cluster without writes raised its level. */
   readonly leftBehind = new Set<NodeId>();
   readonly #nodes = new Set<NodeId>();
 
