@@ -1,5 +1,6 @@
 /** The local cluster across restarts, crashes of its supervisors and membership changes. */
 import { expect, test } from "bun:test";
+import { until } from "../../support/until";
 import { DevFolder } from "../harness/dev-folder";
 import { freeDevPort } from "../harness/ports";
 
@@ -125,6 +126,9 @@ test("isolate works after --port changes and after a stopped node is removed", a
   folder.env.BALSA_ENDPOINTS = `127.0.0.1:${port}`;
   await folder.balsa("dev isolate 1 2");
   expect(await folder.balsa("set a b --timeout 30s")).toStartWith("set at");
+  // Node 3 forwards writes until it notices that it has lost its leader.
+  const status = async () => (await fetch(`http://127.0.0.1:${port + 2}/cluster/status`)).json();
+  await until(async () => (await status()).leader === null, { intervalMs: 100 });
   const cutOff = folder.balsa(`set a c --timeout 2s --endpoints 127.0.0.1:${port + 2}`);
   await expect(cutOff).rejects.toThrow(/1 reachable|timed out/);
   await folder.balsa("dev kill 3");
