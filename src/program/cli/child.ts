@@ -3,7 +3,7 @@
  * group of `balsa`, so that it can use the terminal; its descendants are found by their ancestry.
  */
 import { setTimeout as sleep } from "node:timers/promises";
-import { isHangupIgnored } from "../../base/hangup";
+import { isHangupIgnored } from "../../platform/hangup";
 import {
   isDetached,
   isInForeground,
