@@ -25,8 +25,9 @@ const STEPS: readonly (readonly [string, RegExp])[] = [
   ["dev start", /^started node \d$/],
   ["inspect raft", /candidate in term.*leader\.serving/s],
   ["snapshot", /snapshot/],
-  ["dev add", /^added node 4 /],
-  ["status", /of 4 voters reachable, 3 needed/],
+  ["dev add", /^added node 4 .* under n1 /],
+  ["dev add", /^added node 5 .* under n2 /],
+  ["status", /of 5 voters reachable, 3 needed/],
 ];
 
 async function runTour(startCommand: (folder: DevFolder) => string): Promise<void> {
@@ -53,7 +54,10 @@ async function runTour(startCommand: (folder: DevFolder) => string): Promise<voi
     if (part === "majority") await allHave([1], "balsa");
     if (part === "heal") await allHave([1, 2, 3], "majority");
   }
-  await allHave([4], "still here");
+  await allHave([4, 5], "still here");
+  // These are the nodes that `overmind stop n1` stops.
+  await folder.balsa("dev kill 1 4");
+  expect(await folder.balsa("set name last --timeout 30s")).toBe("set at revision 4");
   await cluster.signalGroup("SIGINT");
 }
 
