@@ -26,6 +26,6 @@ test("every image tag and file name in the manual and in deploy has the version"
 });
 
 test("the list of releases and the changelog have the version", () => {
-  expect(readPage("CHANGELOG.md").match(/^## (.*)$/m)?.[1]).toBe(version);
+  expect(readPage("CHANGELOG.md").match(/^## (\d.*)$/m)?.[1]).toBe(version);
   expect(readPage("docs/operations/upgrades.md")).toContain(`\n| ${version} | `);
 });

@@ -10,5 +10,6 @@ test.each([
 ])("prepare in a built clone, under %s", async (_, variables, output) => {
   await using folder = new DevFolder();
   await folder.run("rm dist && mkdir dist && touch dist/commit");
-  expect(await folder.run(`bun() { echo built; }; ${variables}; ${scripts.prepare}`)).toBe(output);
+  await folder.run("echo 'echo built' >scripts/bun.sh && chmod +x scripts/bun.sh");
+  expect(await folder.run(`${variables}; ${scripts.prepare}`)).toBe(output);
 });
