@@ -202,6 +202,7 @@ const NAMED_CLUSTER_IDS = [
   ["4238fe7", "05cc708350c7110a0482bc7b5c1c9188"],
   ["1a09a4d", "90ac734e21d6f7dc6f63704a8a66b938"],
   ["cb4e5fd", "85dd4f3e7698cc95a6054bd43262e2fd"],
+  ["b1bc7a9", "0cd9645c86deb619a8df29a5a26e31fb"],
 ] as const;
 const NAMED_MEMBERS = { ids: { a: 1, b: 4, c: 3 }, removed: [2] };
 const NAMED_ITEMS = [

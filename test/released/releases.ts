@@ -4,7 +4,15 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 
 /** The commits of all releases, oldest first. */
-export const RELEASES = ["30e57bf", "4782e54", "1af1e7d", "4238fe7", "1a09a4d", "cb4e5fd"] as const;
+export const RELEASES = [
+  "30e57bf",
+  "4782e54",
+  "1af1e7d",
+  "4238fe7",
+  "1a09a4d",
+  "cb4e5fd",
+  "b1bc7a9",
+] as const;
 export type Release = (typeof RELEASES)[number];
 
 /** The statements of the typed programs. A release's file has only those that it added. */
