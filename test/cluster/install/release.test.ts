@@ -10,12 +10,13 @@ import packageJson from "../../../package.json";
 import { DRIVERS } from "../../../scripts/client-package";
 import { VERSION } from "../../../src/program/process/version";
 import { projectRoot } from "../../architecture/source";
+import { readPage } from "../../support/markdown";
 import { EVENT_MS_MAX } from "../../support/timeouts";
 import { eventually } from "../harness/deadline";
 import { freePort } from "../harness/ports";
 import { environment, run } from "./without-bun";
 
-const TOOLS = ["pnpm@12.30.1", "publint@0.3.25", "@arethetypeswrong/cli@0.18.5"];
+const TOOLS = ["npm@12.2.3", "pnpm@12.30.1", "publint@0.3.25", "@arethetypeswrong/cli@0.18.5"];
 
 const folder = mkdtempSync(join(tmpdir(), "balsa-release-"));
 const tool = (name: string): string => join(folder, "tools/node_modules/.bin", name);
@@ -27,6 +28,7 @@ const binary = join(release, `balsa-${version}-${process.platform}-${process.arc
 const gitUrl = `git+file://${projectRoot}`;
 
 const npm = ["npm", "install", "--no-audit"];
+const npm12 = [tool("npm"), "install", "--no-audit"];
 const pnpm = [tool("pnpm"), "add"];
 const bun = [process.execPath, "add"];
 
@@ -119,6 +121,7 @@ describe("the release", () => {
 
 describe.each([
   ["npm", npm],
+  ["npm 12", npm12],
   ["pnpm", pnpm],
   ["Bun", bun],
 ])("@balsa/client with %s", (manager, add) => {
@@ -131,22 +134,37 @@ describe.each([
   });
 });
 
+/** Writes the manual's settings for pnpm, and further entries of `allowBuilds`. */
+function configurePnpm(app: string, ...entries: string[]): void {
+  const [settings] = /^allowBuilds:[^`]*/m.exec(readPage("docs/applications/installing.md"));
+  const added = entries.map((entry) => `  ${entry}\n`).join("");
+  writeFileSync(join(app, "pnpm-workspace.yaml"), settings + added);
+}
+
 /**
  * The commands of the manual, and the advice that the package managers print. `package.test.ts`
  * installs a Git URL with npm.
  */
 const INSTALLATIONS: Readonly<Record<string, (app: string) => Promise<unknown>>> = {
   "the packed file with npm": (app) => run(app, ...npm, full),
-  "the packed file with pnpm": (app) =>
-    run(app, ...pnpm, "--allow-build=bun", "--allow-build=msgpackr-extract", full),
+  "the packed file with npm 12": (app) => run(app, ...npm12, full),
+  "the packed file with pnpm": (app) => {
+    configurePnpm(app);
+    return run(app, ...pnpm, full);
+  },
   "the packed file with pnpm, without scripts": (app) =>
     run(app, ...pnpm, "--ignore-scripts", full),
   "the packed file with Bun": (app) => run(app, ...bun, full),
+  "a Git URL with npm 12": async (app) => {
+    expect(await failure(run(app, ...npm12, gitUrl))).toContain("EALLOWGIT");
+    await run(app, tool("npm"), "config", "set", "allow-git=root", "--location=project");
+    await run(app, ...npm12, gitUrl);
+  },
   "a Git URL with pnpm": async (app) => {
+    configurePnpm(app);
     const advice = await failure(run(app, ...pnpm, gitUrl));
     const [allowed] = /"balsa@git\S+": true/.exec(advice) ?? [advice];
-    const builds = [allowed, "bun: true", "msgpackr-extract: true"];
-    writeFileSync(join(app, "pnpm-workspace.yaml"), `allowBuilds:\n  ${builds.join("\n  ")}\n`);
+    configurePnpm(app, allowed);
     await run(app, ...pnpm, gitUrl);
   },
   "a Git URL with Bun": async (app) => {
@@ -160,6 +178,7 @@ test.each(Object.entries(INSTALLATIONS))(
   async (name, install) => {
     const app = createApplication(name);
     await install(app);
+    expect(readdirSync(join(app, "node_modules/.bin"))).not.toContain("bun");
     const balsa = join(app, "node_modules/.bin/balsa");
     // Without this file, only the bundle can run.
     rmSync(join(app, "node_modules/balsa/src/program/start.ts"));
@@ -175,6 +194,21 @@ test.each(Object.entries(INSTALLATIONS))(
     rmSync(app, { recursive: true });
   },
 );
+
+test("a clone with CRLF settings builds and runs without the development dependencies", async () => {
+  const clone = join(folder, "clone");
+  await run(folder, "git", "clone", "--config", "core.autocrlf=true", projectRoot, clone);
+  await run(clone, ...npm, "--omit=dev");
+  expect(readdirSync(join(clone, "dist/client"))).toContain("index.js");
+  expect(await run(clone, "npx", "balsa", "--version")).toStartWith(`${version}+`);
+});
+
+test("balsa keeps its runtime when the application removes the same version of Bun", async () => {
+  const app = createApplication("own Bun");
+  await run(app, ...npm, full, `bun@${packageJson.devDependencies.bun}`);
+  await run(app, "npm", "uninstall", "--no-audit", "bun");
+  expect(await run(app, "npx", "balsa", "--version")).toStartWith(`${version}+`);
+});
 
 test("without optional dependencies, balsa prints advice that works", async () => {
   const app = createApplication("no runtime");
