@@ -38,6 +38,25 @@ describe("log retention for lagging peers", () => {
     expect(leading().hear(published(snapshot, 4)).effects).toEqual([cuts(4)]);
   });
 
+  test("keeps nothing for a responsive peer that is behind the start of the log", () => {
+    const node = leading();
+    node.hear(published(snapshot, 3));
+    node.receive(2, accepted({ term: 4, match: 2 }));
+    expect(node.context.leadership?.responded).toContain(nodeId(2));
+    expect(node.context.leadership?.progress.get(nodeId(2))).toMatchObject({
+      matchIndex: 2,
+      transfer: null,
+    });
+    expect(node.hear(published(snapshotAt([6, 4]), 5)).effects).toEqual([cuts(5)]);
+  });
+
+  test("keeps the whole log for a peer that is exactly at its start", () => {
+    const node = leading();
+    node.hear(published(snapshot, 3));
+    node.receive(2, accepted({ term: 4, match: 3 }));
+    expect(node.hear(published(snapshotAt([6, 4]), 5)).effects).toEqual([cuts(3)]);
+  });
+
   test("keeps the entries after a snapshot that is being sent", () => {
     const node = leading();
     node.hear(published(snapshot, 3));
