@@ -28,7 +28,7 @@ export function writing(limits: Partial<NodeLimits> = {}) {
   let decide: (count: number) => void = () => {};
   const proposals = new Proposals({
     ...parts,
-    host: {
+    raft: {
       get context() {
         return { commitIndex: 0, log: { lastIndex: batch.isUnderWay ? 1 : 0 } };
       },

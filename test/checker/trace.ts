@@ -11,7 +11,7 @@ const WHO_WIDTH = 26;
 
 const stateOf = ({ isUp, running }: SimulatedNode): string => {
   if (!running) return isUp ? "applicant" : "down";
-  const { state, term } = inspect(running).host.roleStatus;
+  const { state, term } = inspect(running).raft.roleStatus;
   return `${state} of term ${term}`;
 };
 

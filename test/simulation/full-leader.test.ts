@@ -50,9 +50,9 @@ for (const streams of [false, true])
         }
         expect(sim.leader().id).not.toBe(leader.id);
         sim.delete("after", { on: leader }).wait();
-        const { term } = inspect(sim.leader())?.host.roleStatus ?? {};
+        const { term } = inspect(sim.leader())?.raft.roleStatus ?? {};
         sim.run(3000);
-        expect(inspect(sim.leader())?.host.roleStatus.term).toBe(term);
+        expect(inspect(sim.leader())?.raft.roleStatus.term).toBe(term);
       }
     });
 
@@ -159,7 +159,7 @@ test("a full node with the only up-to-date log leads until another catches up", 
   setUntilFull(sim, ahead);
   sim.kill(leader);
   sim.heal();
-  sim.until(() => inspect(ahead)?.host.role === "Leader");
+  sim.until(() => inspect(ahead)?.raft.role === "Leader");
   sim.delete("key", { on: behind }).wait();
   sim.boot(leader);
   sim.until(() => sim.leader().id !== ahead.id);

@@ -72,7 +72,7 @@ function loseLastBatch(kit: Stage["kit"], node: SimulatedNode): void {
 
 test("empty founders wait for a non-voting node's log until it is removed", () =>
   play(({ kit, run }) => {
-    const leads = ({ running }: SimulatedNode) => inspect(running)?.host.role === "Leader";
+    const leads = ({ running }: SimulatedNode) => inspect(running)?.raft.role === "Leader";
     kit.until(() => run.cluster.nodes.some(leads));
     const first = kit.leader();
     const blank = kit.others(first);

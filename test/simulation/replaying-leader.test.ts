@@ -20,7 +20,7 @@ function beforeTransfer() {
   sim.run(3 * electionTimeoutMs);
   sim.transfer(leader).wait();
   sim.run(electionTimeoutMs / 2);
-  const [target, other] = orderSuccessors(inspect(leader).host.context).map((id) =>
+  const [target, other] = orderSuccessors(inspect(leader).raft.context).map((id) =>
     sim.cluster.node(id),
   );
   const comesToLead = (node, timeouts: number) =>

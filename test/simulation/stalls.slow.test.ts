@@ -41,7 +41,7 @@ function grantLease(kit, leader) {
 const why = (node) =>
   explain({
     diagnostics: node.running.actor.diagnostics(),
-    state: inspect(node).host.isServing ? "leader.serving" : "follower.leased",
+    state: inspect(node).raft.isServing ? "leader.serving" : "follower.leased",
     ...{ inStateMs: 0, lastElection: null, clockAnomaly: null, certificates: [], exposure: null },
     stalledForMs: () => 0,
   });
@@ -129,7 +129,7 @@ describe("a stall", () => {
   test("makes only that follower unready which cannot send to the leader", () => {
     const { followers, keepsRole, kit, leader } = start();
     kit.cut(followers[0], leader);
-    inspect(followers[0]).host.step({ type: "peer.lost", peer: leader.id });
+    inspect(followers[0]).raft.step({ type: "peer.lost", peer: leader.id });
     kit.run(6000);
     const isReady = (node) => statusOf(node).notReadyReason() === null;
     expect([leader, ...followers].map(isReady)).toEqual([true, false, true]);
@@ -183,10 +183,10 @@ describe("the leader keeps its role", () => {
     kit.run(2000);
     compact(kit, leader);
     kit.boot(followers[0]);
-    const { host } = inspect(followers[0]);
-    const step = host.step.bind(host);
+    const { raft } = inspect(followers[0]);
+    const step = raft.step.bind(raft);
     let isLoading = false;
-    host.step = (event) => {
+    raft.step = (event) => {
       if (event.type === "snapshot.loaded") isLoading = true;
       else step(event);
     };

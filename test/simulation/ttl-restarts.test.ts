@@ -108,7 +108,7 @@ test("a node whose disk is full does not spend its reserve on the time", () => {
   const kit = start(1, KINDS.lease.command);
   const leader = kit.leader();
   kit.run(100);
-  inspect(leader).host.step({ type: "disk.filled", node: leader.id });
+  inspect(leader).raft.step({ type: "disk.filled", node: leader.id });
   const { lastIndex } = leader.running.log;
   kit.run(5000);
   expect(leader.running.log.lastIndex).toBe(lastIndex);

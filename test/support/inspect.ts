@@ -33,7 +33,7 @@ export function inspect(node: AnyNode): NodeInternals | undefined {
       ...parts,
       clock: Reflect.get(handle, "options").clock,
       get context() {
-        return parts.host.context;
+        return parts.raft.context;
       },
     };
     inspected.set(actor, internals);

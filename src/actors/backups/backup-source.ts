@@ -15,7 +15,7 @@ import type { StateReader } from "../state/state-reader";
 
 export interface BackupSourceOptions {
   readonly clock: Clock;
-  readonly host: Pick<RaftActor, "context">;
+  readonly raft: Pick<RaftActor, "context">;
   readonly identity: Pick<Identity, "clusterId">;
   readonly limits: { readonly applySliceUnits: number };
   readonly projection: KvReader;
@@ -100,8 +100,8 @@ export class BackupSource {
   }
 
   #origin(): SnapshotOrigin {
-    const { host, identity, projection } = this.#options;
-    const configuration = configurationAt(host.context, projection.appliedIndex);
+    const { identity, projection, raft } = this.#options;
+    const configuration = configurationAt(raft.context, projection.appliedIndex);
     return { clusterId: identity.clusterId, configuration };
   }
 }

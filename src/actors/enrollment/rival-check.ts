@@ -54,7 +54,7 @@ export interface RivalCheckOptions {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly inquire: Transport["inquire"];
-  readonly host: Pick<RaftActor, "context">;
+  readonly raft: Pick<RaftActor, "context">;
   readonly roster: Pick<Roster, "state">;
   readonly view: Pick<ClusterView, "clusterId" | "links">;
 }
@@ -115,8 +115,8 @@ export class RivalCheck implements Module {
 
   /** A member has refused this node as removed, or as one of another cluster. */
   onRefused(id: NodeId): void {
-    const { host, view } = this.#options;
-    const member = membersOf(configurationOf(host.context)).find((one) => one.id === id);
+    const { raft, view } = this.#options;
+    const member = membersOf(configurationOf(raft.context)).find((one) => one.id === id);
     const link = view.links().find(({ peer }) => peer === id);
     if (member && link) this.#suspect(peerOf({ ...member, peerAddress: link.address }));
   }
@@ -169,9 +169,9 @@ export class RivalCheck implements Module {
   }
 
   #unnamedSelf(): ListedPeer {
-    const { host, identity } = this.#options;
+    const { identity, raft } = this.#options;
     const { configured, nodeId: id } = identity;
-    const own = membersOf(configurationOf(host.context)).find((member) => member.id === id);
+    const own = membersOf(configurationOf(raft.context)).find((member) => member.id === id);
     return peerOf({ id, peerAddress: own?.peerAddress ?? configured ?? "" });
   }
 
@@ -206,7 +206,7 @@ export class RivalCheck implements Module {
   }
 
   #findCause(other: MemberState): Rival["cause"] | null {
-    const { host, roster, view } = this.#options;
+    const { raft, roster, view } = this.#options;
     const own = roster.state();
     const cause = CAUSES[relation(own, other)];
     if (cause !== null) return cause;
@@ -214,7 +214,7 @@ export class RivalCheck implements Module {
     if (!own.hasLeader || !other.hasLeader) return null;
     const link = view.links().find(({ peer }) => peer === other.nodeId);
     const isForked =
-      isRemoved(host.context, other.nodeId) ||
+      isRemoved(raft.context, other.nodeId) ||
       link?.refusal?.code === "removed" ||
       link?.refusal?.code === "foreign_cluster";
     return isForked ? "recovered" : null;

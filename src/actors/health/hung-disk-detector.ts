@@ -11,7 +11,7 @@ import type { Logger } from "../runtime/logger";
 import { DISK_HUNG } from "../runtime/phrases";
 
 export interface HungDiskDetectorOptions {
-  readonly host: Pick<RaftActor, "context" | "step">;
+  readonly raft: Pick<RaftActor, "context" | "step">;
   readonly limits: { readonly leaderStallMsMax: number; readonly progressCheckMs: number };
   readonly log: Pick<LogStore, "isFull">;
   readonly logger: Logger;
@@ -30,17 +30,17 @@ export class HungDiskDetector {
 
   /** Called every `progressCheckMs`. `isCommitting` is false while writes wait for the cluster. */
   check({ isCommitting }: { readonly isCommitting: boolean }): void {
-    const { host, limits, log, logger } = this.options;
-    const { commitIndex, durableIndex, isDiskHung } = host.context;
+    const { limits, log, logger, raft } = this.options;
+    const { commitIndex, durableIndex, isDiskHung } = raft.context;
     const isBehind = durableIndex < commitIndex && !log.isFull;
     this.#waitedMs = isBehind ? this.#waitedMs + limits.progressCheckMs : 0;
     const hasWaitedTooLong = this.#waitedMs > limits.leaderStallMsMax;
     if (!isDiskHung && hasWaitedTooLong && isCommitting) {
       logger("warn", DISK_HUNG);
-      host.step({ type: "disk.hung" });
+      raft.step({ type: "disk.hung" });
     } else if (isDiskHung && !hasWaitedTooLong) {
       logger("info", "the disk of this node completes writes again");
-      host.step({ type: "disk.resumed" });
+      raft.step({ type: "disk.resumed" });
     }
   }
 }

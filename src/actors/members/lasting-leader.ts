@@ -12,7 +12,7 @@ export class LastingLeader implements Module {
 
   constructor(
     private readonly clock: Clock,
-    private readonly host: Pick<RaftActor, "step">,
+    private readonly raft: Pick<RaftActor, "step">,
   ) {}
 
   onRoleChanged({ leaderId }: RoleStatus): void {
@@ -22,6 +22,6 @@ export class LastingLeader implements Module {
     const hasLasted = node !== null && nowMs - this.#sinceMs >= PRIORITY_WAIT.msMax;
     this.#leaderId = leaderId;
     this.#sinceMs = nowMs;
-    if (hasLasted) this.host.step({ type: "leader.lasted", node });
+    if (hasLasted) this.raft.step({ type: "leader.lasted", node });
   }
 }

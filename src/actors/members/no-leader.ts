@@ -56,8 +56,8 @@ function adviseOnLostEntries(voters: number, hasData: boolean): string {
 }
 
 /** Explains why the running node knows no leader. */
-export function describeNoLeader(host: RaftActor, view: ClusterView): string {
-  const { context, roleStatus } = host;
-  const peers = getReachability(host, view);
+export function describeNoLeader(raft: RaftActor, view: ClusterView): string {
+  const { context, roleStatus } = raft;
+  const peers = getReachability(raft, view);
   return explainNoLeader({ context, state: roleStatus.state, peers, uptimeMs: view.uptimeMs });
 }

@@ -30,8 +30,8 @@ export interface PeerReachability {
 }
 
 /** Returns the reachability of every other member. */
-export function getReachability(host: RaftActor, view: ClusterView): readonly PeerReachability[] {
-  const { context } = host;
+export function getReachability(raft: RaftActor, view: ClusterView): readonly PeerReachability[] {
+  const { context } = raft;
   const links = view.links();
   return peersOf(context).map((id) => {
     const link = links.find(({ peer }) => peer === id) ?? null;

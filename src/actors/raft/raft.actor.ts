@@ -28,7 +28,7 @@ export interface RaftActorOptions {
   readonly machine: typeof raftMachine;
   readonly watch: MachineWatch | null;
   /**
-   * Calls `EffectRunner.run`. It is a callback because the runner is constructed after the host.
+   * Calls `EffectRunner.run`. It is a callback because the runner is constructed after the actor.
    */
   runEffect(effect: RaftEffect): void;
   /** Called after the effects of a step that changed or committed a configuration. */

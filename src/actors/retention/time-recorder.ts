@@ -22,7 +22,7 @@ export type TimeRecorderLimits = Readonly<typeof defaultTimeRecorderLimits>;
 export interface TimeRecorderOptions {
   readonly clock: Clock;
   readonly limits: TimeRecorderLimits & Pick<ProgressLimits, "progressCheckMs">;
-  readonly host: Pick<RaftActor, "context" | "isServing" | "step">;
+  readonly raft: Pick<RaftActor, "context" | "isServing" | "step">;
   readonly projection: Pick<
     KvReader,
     "appliedIndex" | "earliestDeadlineMs" | "lastTimeMs" | "leases"
@@ -58,15 +58,15 @@ export class TimeRecorder implements Module {
 
   /** Appends an entry if this node leads, something can expire and the last is `ageMsMin` old. */
   record(ageMsMin = 1): void {
-    const { host, limits, projection, proposals, time } = this.#options;
-    const { context } = host;
+    const { limits, projection, proposals, raft, time } = this.#options;
+    const { context } = raft;
     const canExpire = projection.earliestDeadlineMs !== Infinity || projection.leases.size > 0;
     // An entry that is still in flight is recent, or else a further one would not commit either.
-    if (!canExpire || !host.isServing || projection.appliedIndex < context.log.lastIndex) return;
+    if (!canExpire || !raft.isServing || projection.appliedIndex < context.log.lastIndex) return;
     // A record would count as progress, and hide that other writes are stalled.
     if (proposals.longestWaitMs >= limits.progressCheckMs) return;
     // The reserve of a full disk is for deletes.
     if (context.fullDisks.has(context.id) || !quorumHasFreeSpace(context)) return;
-    if (time.advance() - projection.lastTimeMs >= ageMsMin) host.step({ type: "noop.requested" });
+    if (time.advance() - projection.lastTimeMs >= ageMsMin) raft.step({ type: "noop.requested" });
   }
 }

@@ -5,10 +5,10 @@ import type { Logger } from "../runtime/logger";
 /** Warns of a damaged entry, and discards the log up to the snapshot that covers it. */
 export function discardCoveredDamage(
   { message, snapshotIndex }: CoveredDamageError,
-  host: Pick<RaftActor, "step">,
+  raft: Pick<RaftActor, "step">,
   logger: Logger,
 ): void {
   const facts = { snapshot: snapshotIndex, why: message };
   logger("warn", "a log entry is damaged, but a snapshot covers it; check the disk", facts);
-  host.step({ type: "log.damaged", snapshotIndex });
+  raft.step({ type: "log.damaged", snapshotIndex });
 }

@@ -25,7 +25,7 @@ const OFFSETS_MAX = 1024;
 export interface RevisionTimesOptions {
   readonly clock: Clock;
   readonly logger: Logger;
-  readonly host: Pick<RaftActor, "context">;
+  readonly raft: Pick<RaftActor, "context">;
   readonly projection: Pick<KvReader, "compactedRevision" | "revision">;
   readonly time: Pick<ClusterTime, "estimateMs">;
   /** Without a file, the times are lost at a restart. */
@@ -64,8 +64,8 @@ export class RevisionTimes implements Module {
   }
 
   start(): void {
-    const { host, projection } = this.#options;
-    const { lastIndex, lastTerm } = host.context.log;
+    const { projection, raft } = this.#options;
+    const { lastIndex, lastTerm } = raft.context.log;
     this.#recovered = { lastIndex, lastTerm };
     this.#useFile((file) => {
       // A node without a log may be about to join another cluster than the one that left the file.

@@ -82,9 +82,9 @@ export function collectDiagnostics(
   parts: NodeParts,
   handleStatus: HandleStatus,
 ): Diagnostics {
-  const { applier, diskMonitor, host, proposals, reads } = parts;
-  const { context, role, roleStatus } = host;
-  const peers = getReachability(host, parts.view);
+  const { applier, diskMonitor, proposals, raft, reads } = parts;
+  const { context, role, roleStatus } = raft;
+  const peers = getReachability(raft, parts.view);
   return {
     ...handleStatus,
     id: identity.nodeId,

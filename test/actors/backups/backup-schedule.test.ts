@@ -27,7 +27,7 @@ function scheduling(intervalMs = 10_000) {
     },
     remove: async (name: string) => state.names.splice(state.names.indexOf(name), 1),
   };
-  const host = { isServing: true, configuration: { voters: [], learners: [] } };
+  const raft = { isServing: true, configuration: { voters: [], learners: [] } };
   const projection = { revision: 1, access: { index: 3 }, isRestoring: false };
   const source = {
     open(_, __, done) {
@@ -38,7 +38,7 @@ function scheduling(intervalMs = 10_000) {
     },
   };
   const scheduler = new BackupScheduler({
-    ...{ clock, host, projection, source, view: { clusterId: "c" } },
+    ...{ clock, raft, projection, source, view: { clusterId: "c" } },
     schedule: { target, intervalMs, keep: 2 },
     logger: (level, message, { bytes } = {}) => logger(level, message, facts.push(bytes)),
   });
@@ -52,7 +52,7 @@ function scheduling(intervalMs = 10_000) {
   };
   const metric = (name: string) =>
     scheduler.metrics().find((one) => one.name === `balsa_backup_${name}`)?.samples[0].value;
-  return { clock, facts, host, metric, projection, runUntil, scheduler, source, state, take };
+  return { clock, facts, metric, projection, raft, runUntil, scheduler, source, state, take };
 }
 
 test("a backup follows a change of keys or accounts, at most once in an interval", async () => {
@@ -75,13 +75,13 @@ test("a backup follows a change of keys or accounts, at most once in an interval
 });
 
 test("a new leader lists the target at once, and waits for the rest of the interval", async () => {
-  const { host, metric, projection, runUntil, state } = scheduling();
+  const { metric, projection, raft, runUntil, state } = scheduling();
   await runUntil(1000);
-  host.isServing = false;
+  raft.isServing = false;
   projection.revision++;
   await runUntil(3000);
   expect(metric("age_seconds")).toBeUndefined();
-  host.isServing = true;
+  raft.isServing = true;
   await runUntil(10_000);
   expect([...new Set(state.listedAtMs)]).toEqual([250, 3250, 10_000]);
   expect([state.names.length, state.openCount]).toEqual([2, 0]);
@@ -171,10 +171,10 @@ test("an idle cluster reveals another one within a minute, with a single backup"
 });
 
 test("a cluster that follows another reports nothing and spares no backup", async () => {
-  const { host, projection, runUntil, scheduler, state } = scheduling(1000);
+  const { projection, raft, runUntil, scheduler, state } = scheduling(1000);
   state.names.push(DRILL);
   for (let second = 1; second < 12; second++) {
-    host.isServing = second > 5;
+    raft.isServing = second > 5;
     projection.revision++;
     await runUntil(second * 1000);
   }

@@ -21,7 +21,7 @@ function cluster(letters: string, overrides = {}) {
   const context = { commitIndex: 1, configurations: [{ index: 1, configuration }] };
   const options = {
     changes: { inFlight: 0, submit: (request) => submitted.push(request) },
-    host: { configuration, context, isServing: true, route: "here", step: steps.push.bind(steps) },
+    raft: { configuration, context, isServing: true, route: "here", step: steps.push.bind(steps) },
     requests: { send: (to, request, rest) => sent.push({ to, ...request, ...rest }) > 0 },
     roster: { supportsNames: true },
     view: { isConnected: (id) => /[A-Z]/.test(letters[id - 1]) },
@@ -99,9 +99,9 @@ describe("the leader", () => {
 
   test("consents only while it serves, stays, and has no uncommitted configuration", () => {
     const worlds = [cluster("VVVV"), cluster("VVVV"), cluster("VVVV")];
-    worlds[0].host.isServing = false;
+    worlds[0].raft.isServing = false;
     worlds[1].announce();
-    worlds[2].host.context.commitIndex = 0;
+    worlds[2].raft.context.commitIndex = 0;
     expect(worlds.map(({ decide }) => decide(2))).toEqual(["wait", "wait", "wait"]);
   });
 });
@@ -109,7 +109,7 @@ describe("the leader", () => {
 describe("a stopping node", () => {
   function following(letters = "VVVV") {
     const world = cluster(letters);
-    Object.assign(world.host, { isServing: false, route: 3 });
+    Object.assign(world.raft, { isServing: false, route: 3 });
     world.announce();
     return { ...world, notified: world.sent.splice(0).map(({ to }) => to) };
   }
@@ -118,8 +118,8 @@ describe("a stopping node", () => {
     ["leader", ["stopNotice to 2", "depart to 3"]],
     ["follower", ["stopNotice to 2"]],
   ])("that is a %s sends only notices that cannot demote a voter", (role, notices) => {
-    const { departures, host, sent, submitted } = cluster("VVVVv", { isNamed: false });
-    host.isServing = role === "leader";
+    const { departures, raft, sent, submitted } = cluster("VVVVv", { isNamed: false });
+    raft.isServing = role === "leader";
     departures.onPeerHello({ nodeId: 2, leaderPriority: 50, readsStopNotice: true });
     departures.onPeerHello({ nodeId: 3, leaderPriority: 50 });
     departures.onPeerHello({ nodeId: 4 });
@@ -160,7 +160,7 @@ describe("a stopping node", () => {
 
   test("waits for 2 s if it has no leader or cannot reach it, and not if no voter remains", () => {
     const worlds = [following(), following(), following("Vvvv")];
-    worlds[0].host.route = null;
+    worlds[0].raft.route = null;
     worlds[1].requests.send = () => false;
     for (const { clock } of worlds) clock.advance(5000);
     expect(worlds.map(({ doneAtMs }) => doneAtMs)).toEqual([[2000], [2000], [50]]);

@@ -18,7 +18,7 @@ function started(changes: Partial<FlagCheckOptions> = {}) {
     apiAddress: "node-1:8080",
     backups: schedule(),
     clusterToken: "balsa",
-    host: { configuration: votersUpTo(3) },
+    raft: { configuration: votersUpTo(3) },
     logger: (_, line) => logged.push(line),
     listedNodes: ["1"],
     prioritizedNodes: [],
@@ -70,18 +70,18 @@ test.each([
 });
 
 test("reports a node in --leader-priority until it is a member", () => {
-  const host = { configuration: votersUpTo(3) };
-  const { check, logged } = started({ host, prioritizedNodes: ["1", "3", "4"] });
+  const raft = { configuration: votersUpTo(3) };
+  const { check, logged } = started({ raft, prioritizedNodes: ["1", "3", "4"] });
   expect(logged).toEqual(["--leader-priority lists 4, which is none of 1, 2, 3"]);
   expect(check.problems()).toEqual(logged);
-  host.configuration = votersUpTo(4);
+  raft.configuration = votersUpTo(4);
   expect(check.problems()).toEqual([]);
 });
 
 test("knows a named node by its name in --peers, and not by its ID", () => {
   const { voters, ...rest } = votersUpTo(1);
-  const host = { configuration: { ...rest, voters: [{ ...voters[0], name: "a" }] } };
-  const { logged } = started({ host, listedNodes: ["a", "b"], prioritizedNodes: ["b", "1"] });
+  const raft = { configuration: { ...rest, voters: [{ ...voters[0], name: "a" }] } };
+  const { logged } = started({ raft, listedNodes: ["a", "b"], prioritizedNodes: ["b", "1"] });
   expect(logged).toEqual(["--leader-priority lists 1, which is none of a, b"]);
 });
 

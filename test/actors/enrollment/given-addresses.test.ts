@@ -37,7 +37,7 @@ function recordMoves() {
           return { peer, address, state, hasInbound: false, ...unsaid };
         }),
     },
-    host: { context: node.context, configuration: configurationOf(node.context) },
+    raft: { context: node.context, configuration: configurationOf(node.context) },
     onRemoved: expect.unreachable,
   });
   membership.onListening();

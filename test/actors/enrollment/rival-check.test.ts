@@ -23,7 +23,7 @@ function checking(reply, { link = {}, removed = [] } = {}) {
   const configurations = [{ index: 0, configuration: { ...configuration, removed } }];
   const check = new RivalCheck({
     ...{ clock, logger, electionTimeoutMs: 500, naming: { ...A, peers: [A, B] } },
-    host: { context: { ...followerContext, configurations } },
+    raft: { context: { ...followerContext, configurations } },
     roster: { state: () => member(1, [1, 2, 3], 5) },
     view: { links: () => [{ peer: 2, address: B.address, state: "backoff", ...link }] },
     inquire: (_to, _inquiry, done) => {

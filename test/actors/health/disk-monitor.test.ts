@@ -7,13 +7,13 @@ import { FakeClock } from "../../support/fake-clock";
 test("logs when the disk is full, when its reserve is exhausted, and when space is freed", () => {
   const logged: string[] = [];
   const disk = { hasFreeSpace: true, isFull: false };
-  const host = { context: { id: 1 }, step: () => {} };
+  const raft = { context: { id: 1 }, step: () => {} };
   const keeper = new DiskMonitor({
     clock: new FakeClock(),
     limits: defaultLimits,
     log: disk,
     logger: (level, message) => logged.push(`${level}: ${message}`),
-    host,
+    raft,
   } as unknown as DiskMonitorOptions);
   const after = (change: Partial<typeof disk>) => {
     Object.assign(disk, change);

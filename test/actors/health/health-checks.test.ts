@@ -38,8 +38,8 @@ describe("the disk monitor", () => {
     const configurations = [{ configuration: { voters: [1, 2, 3].map((id) => ({ id })) } }];
     const context = { id: 1, commitIndex: 10, configurations, leadership: {} };
     context.fullDisks = new Set(fullDisks);
-    const host = { context, step: ({ type }) => calls.push(type) };
-    const monitor = new DiskMonitor({ clock, host, limits: defaultLimits, log, logger: () => {} });
+    const raft = { context, step: ({ type }) => calls.push(type) };
+    const monitor = new DiskMonitor({ clock, raft, limits: defaultLimits, log, logger: () => {} });
     const accepted = () => [SET, DELETE].map((command) => monitor.refuse(command, 1) === null);
     return { accepted, calls, clock, context, log, monitor };
   }

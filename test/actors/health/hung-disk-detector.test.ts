@@ -10,7 +10,7 @@ test.each([
   const events = [];
   const context = { commitIndex, durableIndex: 7, log: { lastIndex: 9 }, isDiskHung: false };
   const detector = new HungDiskDetector({
-    host: { context, step: ({ type }) => events.push(type) },
+    raft: { context, step: ({ type }) => events.push(type) },
     limits,
     log: { isFull: false },
     logger: () => {},

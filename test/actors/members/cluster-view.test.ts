@@ -35,7 +35,7 @@ function follower(): SimulatedNode {
 /** A view of a real node's state. The test controls its clock and links, and the peers' reports. */
 function viewing(node = follower()) {
   const { world, parts } = waitingWorld();
-  const { context, host, levels } = inspect(node);
+  const { context, levels, raft } = inspect(node);
   const { identity, projection } = node.running;
   const links: LinkStatus[] = [];
   const view = new ClusterView({
@@ -46,7 +46,7 @@ function viewing(node = follower()) {
     apiAddress: "one:8080",
     etcdUrl: null,
     electionTimeoutMs: ELECTION_TIMEOUT_MS,
-    host,
+    raft,
     projection,
     levels,
   });

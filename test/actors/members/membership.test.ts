@@ -22,9 +22,9 @@ function running(givenAddresses = new Map()) {
   const calls: string[] = [];
   const links = [];
   const context = { commitIndex: 0, configurations: [], peerAddress: "own" };
-  const host = { context, configuration: null };
+  const raft = { context, configuration: null };
   const membership = new Membership({
-    ...{ id: 1, clock, deadlines: new Deadlines(clock), givenAddresses, host },
+    ...{ id: 1, clock, deadlines: new Deadlines(clock), givenAddresses, raft },
     transport: {
       links: () => links,
       setPeers: (peers) => calls.push(`dial ${peers.map(({ address }) => address).join(", ")}`),
@@ -39,7 +39,7 @@ function running(givenAddresses = new Map()) {
   };
   const append = (configuration: object) =>
     during(() => {
-      host.configuration = configuration;
+      raft.configuration = configuration;
       context.configurations.push({ index: context.commitIndex + 1, configuration });
       membership.onChanged();
     });

@@ -15,7 +15,7 @@ test("an operator is authorized only against accounts that no unapplied entry ca
       const rights = new OperatorRights(
         { access, appliedIndex: hasAppliedOwnTerm ? 2 : 1 },
         {
-          host: { context: { currentTerm: 2, log: logOf(1, 2) } },
+          raft: { context: { currentTerm: 2, log: logOf(1, 2) } },
           proposals: { isChangingAccess },
         },
       );

@@ -29,7 +29,7 @@ describe("a transfer to a frozen node", () => {
       sim.run(frozenMs);
       sim.resume(target);
       for (let passed = 0; passed < 1000; passed += 5) {
-        expect(inspect(leader)?.host.role).toBe("Leader");
+        expect(inspect(leader)?.raft.role).toBe("Leader");
         sim.run(5);
       }
     });

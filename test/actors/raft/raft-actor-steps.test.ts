@@ -18,7 +18,7 @@ import {
 } from "../../machines/raft/raft-fixtures";
 import { FakeClock } from "../../support/fake-clock";
 
-/** Node 1 of three, in term 3 with three entries. `hooks` run inside the host's callbacks. */
+/** Node 1 of three, in term 3 with three entries. `hooks` run inside the actor's callbacks. */
 function hosting(machine = raftMachine) {
   const clock = new FakeClock();
   const calls: string[] = [];
@@ -28,7 +28,7 @@ function hosting(machine = raftMachine) {
     calls.push(detail);
     hooks[hook]?.();
   };
-  const host = new RaftActor({
+  const raft = new RaftActor({
     ...{ clock, machine },
     input: {
       ...{ id: 1, diskId: diskOf(1), peerAddress: null, timing, window: defaultWindow },
@@ -43,12 +43,12 @@ function hosting(machine = raftMachine) {
       record("role", `role: ${before.state} to ${Object.values(after).map(String)} by ${cause}`),
     onFailure: (error) => failures.push(error),
   });
-  host.start();
+  raft.start();
   const link = (id: number) => ({ incarnation: 1, diskId: diskOf(id) });
   const receive = (from: number, message) =>
-    host.step({ type: "received", from, ...link(from), message });
+    raft.step({ type: "received", from, ...link(from), message });
   const meet = (peer: number) =>
-    host.step({
+    raft.step({
       type: "peer.met",
       peer,
       ...link(peer),
@@ -58,7 +58,7 @@ function hosting(machine = raftMachine) {
     });
   const append = (facts = {}, from = 2) =>
     receive(from, appendEntries({ term: 3, prev: [3, 3], commit: 3, ...facts }));
-  return { append, calls, clock, failures, hooks, host, meet, receive };
+  return { append, calls, clock, failures, hooks, meet, raft, receive };
 }
 
 const reconfiguring = { term: 4, entries: [entryAt([4, 4], votersUpTo(3))] };
@@ -71,7 +71,7 @@ describe.each(["watch", "effect", "configurations", "role", "machine"])(
   (source) => {
     const fatal = new FatalError("log_corrupted", "broken", { nextStep: "none" });
 
-    test.each([[fatal], [new Error("broken")], ["broken"]])("stops the host once: %#", (error) => {
+    test.each([[fatal], [new Error("broken")], ["broken"]])("stops the actor once: %#", (error) => {
       const actions = source === "machine" ? { adoptTerm: throwing(error) } : {};
       const { append, calls, clock, failures, hooks } = hosting(raftMachine.provide({ actions }));
       let callsAtFailure = 0;
@@ -98,16 +98,16 @@ describe.each(["watch", "effect", "configurations", "role", "machine"])(
   },
 );
 
-test("a stopped host drops its effects, events and timers, and reports no failure", () => {
+test("a stopped actor drops its effects, events and timers, and reports no failure", () => {
   for (const alsoThrows of [false, true]) {
-    const { append, calls, clock, failures, hooks, host } = hosting();
+    const { append, calls, clock, failures, hooks, raft } = hosting();
     hooks.effect = () => {
-      host.stop();
+      raft.stop();
       if (alsoThrows) throw new Error("the log is closed");
     };
     append(reconfiguring);
     append({ term: 5 });
-    expect([calls.length, failures, clock.pending, host.context.currentTerm]).toEqual([
+    expect([calls.length, failures, clock.pending, raft.context.currentTerm]).toEqual([
       1,
       [],
       0,
@@ -132,10 +132,10 @@ test("an event that an effect causes runs after all effects and reports of the s
 });
 
 test("a configuration is reported when it is appended and when it is committed", () => {
-  const { append, calls, host } = hosting();
+  const { append, calls, raft } = hosting();
   const reports = (facts: object) => {
     append({ term: 4, ...facts });
-    host.step({ type: "hardState.durable", hardState: hardState(4) });
+    raft.step({ type: "hardState.durable", hardState: hardState(4) });
     return calls.splice(0).filter((call) => call === "configurations").length;
   };
   const prev = [4, 4];
@@ -144,11 +144,11 @@ test("a configuration is reported when it is appended and when it is committed",
 });
 
 test("each change of the role status is reported once, and the getters follow it", () => {
-  const { append, calls, clock, hooks, host, meet, receive } = hosting();
+  const { append, calls, clock, hooks, meet, raft, receive } = hosting();
   const after = (action: () => unknown) => {
     action();
     const reports = calls.splice(0).filter((call) => call.startsWith("role"));
-    return [host.role, host.route, host.hasLeader, host.isServing, ...reports];
+    return [raft.role, raft.route, raft.hasLeader, raft.isServing, ...reports];
   };
   expect(after(() => [2, 3].map(meet))).toEqual(["Follower", null, expect.any(Boolean), false]);
   expect(after(() => [append(), append()])).toEqual([
@@ -157,7 +157,7 @@ test("each change of the role status is reported once, and the getters follow it
   ]);
   expect(after(() => append({ term: 4 })).at(-1)).toContain("follower,4,2,null");
   const timeOut = () => {
-    while (host.role === "Follower") clock.fireNext();
+    while (raft.role === "Follower") clock.fireNext();
   };
   expect(after(timeOut).slice(0, 4)).toEqual(["Candidate", null, false, false]);
   expect(after(() => receive(2, preVoteReply(5, true)))).toEqual([
@@ -166,26 +166,26 @@ test("each change of the role status is reported once, and the getters follow it
   ]);
   receive(2, requestVoteReply(5, true));
   hooks.watch = () => "a reason";
-  const persist = () => host.step({ type: "hardState.durable", hardState: hardState(5, 1) });
+  const persist = () => raft.step({ type: "hardState.durable", hardState: hardState(5, 1) });
   expect(after(persist)).toEqual([
     ...["Leader", "here", true, true],
     "role: candidate to leader,5,1,null by a reason",
   ]);
   delete hooks.watch;
   receive(2, accepted({ term: 5, match: 4 }));
-  expect(after(() => host.step({ type: "transfer.requested", to: 2 }))).toEqual([
+  expect(after(() => raft.step({ type: "transfer.requested", to: 2 }))).toEqual([
     ...["Leader", null, true, false],
     "role: leader to leader,5,1,2 by transfer.requested",
   ]);
 });
 
 test("the leader's lease ends exactly one election timeout after its last message", () => {
-  const { append, clock, host } = hosting();
+  const { append, clock, raft } = hosting();
   for (let count = 0; count < 5; count++) {
     append();
     clock.advance(timing.electionTimeoutMs - 1);
-    expect([host.hasLeader, clock.pending]).toEqual([true, 1]);
+    expect([raft.hasLeader, clock.pending]).toEqual([true, 1]);
   }
   clock.advance(1);
-  expect(host.hasLeader).toBe(false);
+  expect(raft.hasLeader).toBe(false);
 });

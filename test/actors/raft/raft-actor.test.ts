@@ -12,7 +12,7 @@ test("a failing effect stops the node, and later effects do not run", () => {
   const clock = new FakeClock();
   const effects: string[] = [];
   const failures: FatalError[] = [];
-  const host = new RaftActor({
+  const raft = new RaftActor({
     clock,
     machine: raftMachine,
     watch: null,
@@ -38,10 +38,10 @@ test("a failing effect stops the node, and later effects do not run", () => {
     onRoleChanged() {},
     onFailure: (error) => failures.push(error),
   });
-  host.start();
+  raft.start();
   // The error must not reach the caller, which might blame and close a link.
   clock.advance(10_000);
-  host.step({ type: "client.proposed", commands: [] });
+  raft.step({ type: "client.proposed", commands: [] });
   expect(effects).toEqual(["send"]);
   expect(failures.map(({ code, message }) => `${code}: ${message}`)).toEqual([
     "machine_failed: the Raft machine failed: this message cannot be written",

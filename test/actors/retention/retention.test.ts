@@ -11,7 +11,7 @@ import { FakeClock } from "../../support/fake-clock";
 /** Starts a module on a leader, and records its proposals. */
 function leading<Parts>(Module, parts: Parts) {
   const clock = new FakeClock();
-  const host = { isServing: true };
+  const raft = { isServing: true };
   const proposed = [];
   const inFlight = [];
   const proposeAsLeader = (command, _, settle) => {
@@ -19,7 +19,7 @@ function leading<Parts>(Module, parts: Parts) {
     inFlight.push(settle);
   };
   const time = { advance: clock.nowMs, timeMs: 0 };
-  const common = { clock, host, limits: defaultLimits, proposals: { proposeAsLeader }, time };
+  const common = { clock, raft, limits: defaultLimits, proposals: { proposeAsLeader }, time };
   const module = new Module({ ...common, ...parts });
   module.start();
   /** Advances the clock and returns the proposals since the last call. */
@@ -28,7 +28,7 @@ function leading<Parts>(Module, parts: Parts) {
     return proposed.splice(0);
   };
   const settle = (result = {}) => inFlight.shift()(result);
-  return { ...parts, clock, host, module, settle, time, within };
+  return { ...parts, clock, raft, module, settle, time, within };
 }
 
 describe("the history", () => {
@@ -72,7 +72,7 @@ describe("the history", () => {
   });
 
   test.each([
-    ["host", { isServing: false }],
+    ["raft", { isServing: false }],
     ["projection", { level: HISTORY_LEVEL - 1 }],
     ["projection", { isRestoring: true }],
   ])("is not compacted while the %s has %j", (part, obstacle) => {
@@ -118,7 +118,7 @@ describe("cached results", () => {
   });
 
   test.each([
-    ["host", { isServing: false }],
+    ["raft", { isServing: false }],
     ["projection", { level: RESULT_EVICTION_LEVEL - 1 }],
     ["projection", { hasExpiredResults: () => false }],
     ["quota", { shouldEvictResults: false }],
@@ -188,7 +188,7 @@ describe("keys with a TTL", () => {
   test("are left alone after the node has stepped down or stopped", () => {
     const [former, stopped, deleting] = [expiring(), expiring(), expiring(30)];
     for (const { write } of [former, stopped, deleting]) write(30);
-    former.host.isServing = false;
+    former.raft.isServing = false;
     expect([former.deletedAt(250), former.clock.pending]).toEqual([[], 1]);
     expect(deleting.deletedAt(30)).toEqual([30]);
     for (const { module } of [stopped, deleting]) module.stop();

@@ -30,7 +30,7 @@ function start(entries = 0) {
   const projection = { revision: revision(0), compactedRevision: revision(0) };
   const times = new RevisionTimes({
     clock: { wallMs: () => now.wallMs, setTimeout: () => 0, clearTimeout() {} },
-    host: { context: { log: { lastIndex: entries, lastTerm: 1 } } },
+    raft: { context: { log: { lastIndex: entries, lastTerm: 1 } } },
     logger: (_: string, message: string) => expect.unreachable(message),
     projection,
     time: now,

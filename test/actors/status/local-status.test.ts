@@ -27,7 +27,7 @@ test("the first condition that fails is the reason why a node is not ready", () 
       0, 1, 2, 3, 4, 5,
     ].map((bit) => Boolean((bits >> bit) & 1));
     const status = statusOver(node, {
-      host: ledBy(hasLeader ? 2 : null),
+      raft: ledBy(hasLeader ? 2 : null),
       lag: { hasRecentLeader, isCaughtUp, leaderCommit: 8 },
       projection: { isRestoring, appliedIndex: isBehind ? 7 : 8 },
     });
@@ -47,7 +47,7 @@ test("the first condition that fails is the reason why a node is not ready", () 
 
 test("operators are authorized by this node as the leader, or by a leader that checks them", () => {
   const view = { checksForwardedAdminRequests: (id) => id !== 1 && id !== 3 };
-  const authorizes = (id) => statusOver(node, { host: ledBy(id), view }).leaderAuthorizesOperators;
+  const authorizes = (id) => statusOver(node, { raft: ledBy(id), view }).leaderAuthorizesOperators;
   expect([null, 1, 2, 3].map(authorizes)).toEqual([false, true, true, false]);
 });
 
@@ -55,7 +55,7 @@ test("history, the vote, forming and the read timeout change at their exact boun
   const hasHistory = (level) => statusOver(node, { projection: { level } }).hasHistory;
   expect([HISTORY_LEVEL - 1, HISTORY_LEVEL].map(hasHistory)).toEqual([false, true]);
   const isVoter = (id) =>
-    statusOver(node, { host: { configuration: { voters: [{ id }] } } }).isVoter;
+    statusOver(node, { raft: { configuration: { voters: [{ id }] } } }).isVoter;
   expect([1, 2].map(isVoter)).toEqual([true, false]);
   const isForming = (ids) =>
     statusOver(node, { roster: { unformedFounders: () => ids } }).isForming;

@@ -36,7 +36,7 @@ export function watching(limits: Partial<NodeLimits> = {}) {
     clock,
     projection,
     limits: { ...defaultLimits, ...limits },
-    host: role,
+    raft: role,
     lag: role,
   });
   const apply = (entry: LogEntry) => {

@@ -75,13 +75,13 @@ test.each(["leader", "follower"])(
 
 test("a completely full leader buffers a limited number of bytes", () => {
   const log = { isFull: true, hasFreeSpace: false, lastIndex: 2, durableIndex: 1 };
-  const host = { context: { id: 1, commitIndex: 2, fullDisks: new Set([1]) }, step: () => {} };
+  const raft = { context: { id: 1, commitIndex: 2, fullDisks: new Set([1]) }, step: () => {} };
   const keeper = new DiskMonitor({
     clock: new FakeClock(),
     limits: defaultLimits,
     log,
     logger: () => {},
-    host,
+    raft,
   });
   const operand = new Uint8Array(BUFFERED_DELETE_BYTES_MAX / 32);
   const compares = [{ ...one("a"), target: "value", relation: "equal", operand }];

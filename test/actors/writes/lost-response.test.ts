@@ -43,7 +43,7 @@ function forwardedInVain(options: { readonly idempotencyKey?: string } = {}) {
   for (const other of sim.others(leader, follower)) sim.cut(leader, other);
   const written = sim.set("key", "text", { on: follower, timeoutMs: 60_000, ...options });
   const next = sim.leader({ except: [leader] });
-  sim.until(() => inspect(follower)?.host.roleStatus.leaderId === next.id);
+  sim.until(() => inspect(follower)?.raft.roleStatus.leaderId === next.id);
   return { sim, written };
 }
 

@@ -43,9 +43,9 @@ function leading(memory = {}, history = {}, held = {}) {
   };
   const log = { lastIndex: 0, bytesThrough: 0, sizeMarks: [] };
   const configuration = { voters: [{ id: 1 }, { id: 2 }] };
-  const host = { configuration, context: { id: 1, currentTerm: 1, log } };
+  const raft = { configuration, context: { id: 1, currentTerm: 1, log } };
   const limits = { quotaBytes: QUOTA, quotaCheckMs: 1000, deleteResultsShareMax: 1.5 };
-  const parts = { clock, host, limits, logger, projection };
+  const parts = { clock, limits, logger, projection, raft };
   const quota = new MemoryQuota(parts);
   /** Checks one batch, appends what it accepts, and returns the decisions. */
   const decide = (writes: readonly (Write | object)[], account: string | null = null) => {
@@ -142,9 +142,9 @@ describe("a write", () => {
   });
 
   test("waits for the entries of an earlier leader", () => {
-    const { decide, host, log, projection } = leading({ dataBytes: 94_000 });
+    const { decide, log, projection, raft } = leading({ dataBytes: 94_000 });
     decide([]);
-    host.context.currentTerm++;
+    raft.context.currentTerm++;
     Object.assign(log, { lastIndex: 1, bytesThrough: 100 });
     expect([decide([[401, 401]]), decide([[400, 400]])]).toEqual(["wait", "accept"]);
     projection.appliedIndex = 2;

@@ -25,7 +25,7 @@ function leading({ disk = null, held = {}, quota = "accept", ...state } = {}) {
   };
   const space = new SpaceCheck({
     diskMonitor: { refuse: () => disk, onAccepted: () => {} },
-    host: { context },
+    raft: { context },
     projection,
     quota: {
       beginBatch:

@@ -12,6 +12,6 @@ export const transfer: ActionKind<Params> = {
     const leader = run.cluster.leader();
     const actor = leader?.running?.actor;
     if (!leader || !actor || leader.isPaused) return;
-    leader.process.run(() => inspect(actor).host.step({ type: "transfer.requested", to: null }));
+    leader.process.run(() => inspect(actor).raft.step({ type: "transfer.requested", to: null }));
   },
 };

@@ -20,13 +20,13 @@ export interface SlowApply {
 export function slowDownApply(node: SimulatedNode, isOver = () => false): SlowApply {
   const { process, running } = node;
   if (running === null) throw new Error(`node ${node.id} is not running`);
-  const { applier, clock, host } = inspect(running);
+  const { applier, clock, raft } = inspect(running);
   const applyThrough = applier.applyThrough.bind(applier);
   let isSlow = true;
   const end = () => {
     if (!isSlow) return;
     isSlow = false;
-    clock.defer(() => applyThrough(host.context.commitIndex));
+    clock.defer(() => applyThrough(raft.context.commitIndex));
   };
   applier.applyThrough = (commitIndex: LogIndex) => {
     if (isOver()) end();
@@ -35,7 +35,7 @@ export function slowDownApply(node: SimulatedNode, isOver = () => false): SlowAp
   const applyNext = () => {
     if (!isSlow) return;
     const { appliedIndex } = applier;
-    if (appliedIndex < host.context.commitIndex) applyThrough(indexPlus(appliedIndex, 1));
+    if (appliedIndex < raft.context.commitIndex) applyThrough(indexPlus(appliedIndex, 1));
     if (isOver()) end();
     clock.setTimeout(applyNext, ENTRY_MS);
   };

@@ -7,7 +7,7 @@ export const withinQuota: Invariant = {
   name: WITHIN_QUOTA,
   watch: (_, violate) => ({
     onApplied({ id, running }) {
-      if (running === null || inspect(running).host.role !== "Leader") return;
+      if (running === null || inspect(running).raft.role !== "Leader") return;
       const quota = inspect(running).quota.status();
       if (!quota) return;
       const { dataBytes, resultBytes } = running.projection.memoryUsage;

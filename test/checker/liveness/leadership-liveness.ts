@@ -98,7 +98,7 @@ export function checkLeadershipTransfer(run: Run, core: Core, write: WriteOn): v
 }
 
 const requestTransfer = ({ process, running }: SimulatedNode): void =>
-  process.run(() => inspect(running)?.host.step({ type: "transfer.requested", to: null }));
+  process.run(() => inspect(running)?.raft.step({ type: "transfer.requested", to: null }));
 
 /** Checks that nodes that reach a majority, but not the leader, do not keep deposing it. */
 export function checkStableTerms(run: Run, core: Core): boolean {

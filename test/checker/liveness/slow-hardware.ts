@@ -68,7 +68,7 @@ function checkCaughtUp({ cluster, globalState }: Run, core: Core, boundMs: numbe
   const index = globalState.committedIndex;
   const isBehind = ({ running, witness }: SimulatedNode) =>
     running === null ||
-    inspect(running).host.roleStatus.leaderId !== cluster.leader()?.id ||
+    inspect(running).raft.roleStatus.leaderId !== cluster.leader()?.id ||
     Math.min(running.actor.appliedIndex, witness.durableIndex) < index;
   if (cluster.runUntil(() => !core.some(isBehind), boundMs)) return;
   const ids = core.filter(isBehind).map(({ id }) => id);

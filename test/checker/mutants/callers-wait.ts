@@ -22,7 +22,7 @@ export const callersWait: Mutant = {
       kit.run(1000);
       kit.isolate(leader);
       write(leader, "held by one alone");
-      kit.until(() => inspect(leader)?.host.role !== "Leader");
+      kit.until(() => inspect(leader)?.raft.role !== "Leader");
     },
   },
 };

@@ -99,11 +99,11 @@ export const leaseMutants: readonly Mutant[] = [
     caughtBy: [LEASES_EXPIRE],
     ports: (countCall) => ({
       changeActor(actor, { leases }) {
-        const { host } = inspect(actor);
+        const { raft } = inspect(actor);
         const takeDue = leases.takeDue.bind(leases);
         const leading = { term: 0, sinceMs: 0 };
         leases.takeDue = (nowMs, how) => {
-          const { term } = host.roleStatus;
+          const { term } = raft.roleStatus;
           if (term !== leading.term) Object.assign(leading, { term, sinceMs: nowMs });
           countCall();
           return takeDue(nowMs, how).filter(

@@ -8,7 +8,7 @@ import { inspect } from "../../support/inspect";
 import { checkLiveness } from "../liveness/liveness";
 import type { Script } from "./script";
 
-const stateOf = (node: SimulatedNode) => inspect(node)?.host.roleStatus.state;
+const stateOf = (node: SimulatedNode) => inspect(node)?.raft.roleStatus.state;
 
 export const longLogBehindInTerm: Script = {
   seedsMax: 10,

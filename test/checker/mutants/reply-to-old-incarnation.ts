@@ -51,7 +51,7 @@ export const replyToEarlierProcess: Mutant = {
       kit.run(SLOW_SYNC_MS / 3);
       kit.kill(forwarder);
       kit.boot(forwarder);
-      kit.until(() => inspect(forwarder)?.host.roleStatus.leaderId === leader.id);
+      kit.until(() => inspect(forwarder)?.raft.roleStatus.leaderId === leader.id);
       write(forwarder, "after it came back");
       kit.run(SLOW_SYNC_MS * 5);
       for (const node of kit.nodes) run.useOwnDisk(node);

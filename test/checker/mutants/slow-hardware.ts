@@ -100,7 +100,7 @@ export const slowVotes = onSlowHardware({ syncMs: 5000 }, 3, (stage) => {
 /** After a partition, two nodes campaign for the same term. The third one's vote decides it. */
 export const twoCandidates = onSlowHardware({ syncMs: 5000 }, 3, ({ demand, kit }) => {
   const countIn = (state: string) =>
-    kit.nodes.filter((node) => inspect(node)?.host.roleStatus.state === state).length;
+    kit.nodes.filter((node) => inspect(node)?.raft.roleStatus.state === state).length;
   for (const node of kit.nodes) for (const other of kit.others(node)) kit.cut(node, other);
   kit.until(() => countIn("preCandidate") === 3);
   kit.heal();
@@ -200,7 +200,7 @@ const slowHandOver = onSlowHardware({ syncMs: 700 }, 3, ({ demand, kit }) => {
   kit.set("key", "slow", { on: leader });
   kit.run(10);
   void leader.running?.actor.handOver();
-  const hasSteppedDown = () => inspect(leader)?.host.role !== "Leader";
+  const hasSteppedDown = () => inspect(leader)?.raft.role !== "Leader";
   demand(TRANSFER_COMPLETES, hasSteppedDown, defaultLimits.handOverTimeoutMs);
 });
 

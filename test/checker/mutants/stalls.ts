@@ -18,10 +18,10 @@ const isReady = ({ running }: SimulatedNode): boolean =>
 
 /** Makes a follower ignore the entries of one leader. It still responds to the heartbeats. */
 export function loseEntries(leader: SimulatedNode, follower: SimulatedNode): void {
-  const host = inspect(follower)?.host;
-  if (host === undefined) throw new Error("the follower is down");
-  const step = host.step.bind(host);
-  host.step = (event) => {
+  const raft = inspect(follower)?.raft;
+  if (raft === undefined) throw new Error("the follower is down");
+  const step = raft.step.bind(raft);
+  raft.step = (event) => {
     if (event.type !== "received" || event.from !== leader.id) return step(event);
     const { message } = event;
     step(

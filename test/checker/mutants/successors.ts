@@ -74,7 +74,7 @@ export const hungLeader = settled(({ demand, kit }, { leader }) => {
 export const secondAttempt = settled((stage, { leader, second }) => {
   const { kit } = stage;
   setPriority(stage, second, 80);
-  const isChosen = () => inspect(leader)?.host.roleStatus.transferTo === second.id;
+  const isChosen = () => inspect(leader)?.raft.roleStatus.transferTo === second.id;
   stage.demand(TRANSFER_COMPLETES, isChosen, PRIORITY_WAIT.msMin + SPARE_MS);
   kit.pause(second);
   kit.run(TRANSFER_RETRY_CHECKS * DEFAULT_TIMING.electionTimeoutMs);

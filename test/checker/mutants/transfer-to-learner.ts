@@ -21,7 +21,7 @@ export const transferToLearner: Mutant = {
       const { id: to } = addLearner(kit);
       const { process, running } = kit.leader();
       run.cluster.act(() =>
-        process.run(() => inspect(running)?.host.step({ type: "transfer.requested", to })),
+        process.run(() => inspect(running)?.raft.step({ type: "transfer.requested", to })),
       );
       kit.run(500);
     },

@@ -102,7 +102,7 @@ describe("a simulated cluster", () => {
     expect(end).toMatchObject({ facts: { outcome: "unknown" } });
     cluster.run(1000);
     expect(leaderOf(cluster)).not.toBe(old);
-    expect(inspect(old)?.host.role).not.toBe("Leader");
+    expect(inspect(old)?.raft.role).not.toBe("Leader");
     cluster.act(() => cluster.network.heal());
     expect(set(cluster, old, "a", "kept")).toMatchObject({ kind: "set" });
   });
@@ -115,7 +115,7 @@ describe("a simulated cluster", () => {
     expect(leaderOf(cluster)).not.toBe(old);
     cluster.act(() => old.resume());
     cluster.run(1000);
-    expect(inspect(old)?.host.role).toBe("Follower");
+    expect(inspect(old)?.raft.role).toBe("Follower");
   });
 
   test("rejects a wiped node, which logs the reason", () => {

@@ -236,7 +236,7 @@ describe("scaling", () => {
       stage.demand("it stops", () => !node.isUp);
       stage.run(3_000);
       stage.start([node], three);
-      stage.demand("it is ready", () => inspect(node)?.host.hasLeader === true);
+      stage.demand("it is ready", () => inspect(node)?.raft.hasLeader === true);
     }
     stage.settle(three);
     stage.start([d, e], five);
@@ -249,7 +249,7 @@ describe("scaling", () => {
     const { b, c, stage, three } = founded("1");
     c.wipe();
     stage.start([c], three);
-    stage.demand("it is ready", () => inspect(c)?.host.hasLeader === true);
+    stage.demand("it is ready", () => inspect(c)?.raft.hasLeader === true);
     stage.run(50);
     watchMajority(stage);
     stage.terminate(b);
@@ -283,7 +283,7 @@ describe("scaling", () => {
       const { stage, d, three } = founded("1");
       const four = [...three, d];
       stage.start([d], four);
-      stage.demand("it is ready", () => inspect(d)?.host.hasLeader === true);
+      stage.demand("it is ready", () => inspect(d)?.raft.hasLeader === true);
       if (fault !== "isolated as a learner") stage.settle(four);
       if (fault === "paused") stage.pause(d);
       else stage.partition(three, [d]);

@@ -24,7 +24,7 @@ describe("health probes", () => {
   });
   test("an unready node that has a leader does not report no_leader", async () => {
     const { send, node } = testApi({ nodes: 3 });
-    node.cluster.act(() => inspect(node.simulated).host.step({ type: "disk.hung" }));
+    node.cluster.act(() => inspect(node.simulated).raft.step({ type: "disk.hung" }));
     expect((await send("GET", "/readyz")).json()).toMatchObject({
       status: 503,
       code: "not_ready",
