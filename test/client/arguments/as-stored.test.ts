@@ -113,6 +113,11 @@ test("a strict schema still rejects unknown fields", async () => {
   await expect(strict.set("a", account)).rejects.toMatchObject(INVALID);
 });
 
+test("the schema has a version and a vendor, even if the wrapped one has none", () => {
+  for (const inner of [Account, { "~standard": { validate } }])
+    expect(asStored(inner)["~standard"]).toMatchObject({ version: 1, vendor: "balsa" });
+});
+
 test("another copy of the client recognizes the schema", async () => {
   const copy = await import("../../../src/client/arguments/schema.ts?copy");
   expect(copy.asStored).not.toBe(asStored);
