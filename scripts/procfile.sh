@@ -11,13 +11,18 @@ exec_line() {
   exec sh -c "$line \"\$@\"" sh "$@"
 }
 
+case $npm_config_user_agent in
+  bun/*) runner=bun ;;
+  *) runner=npm ;;
+esac
+
 mode=$1
 shift
 if [ "$mode" = node ]; then
   for name in $names; do
     case $name in "$1" | "n$1") shift && exec_line "$name" "$@" ;; esac
   done
-  echo "usage: npm run node -- <name>, where the name is one of:" $names >&2
+  echo "usage: $runner run node -- <name>, where the name is one of:" $names >&2
   exit 2
 fi
 

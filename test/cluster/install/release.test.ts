@@ -10,7 +10,6 @@ import packageJson from "../../../package.json";
 import { DRIVERS } from "../../../scripts/client-package";
 import { VERSION } from "../../../src/program/process/version";
 import { projectRoot } from "../../architecture/source";
-import { readPage } from "../../support/markdown";
 import { EVENT_MS_MAX } from "../../support/timeouts";
 import { eventually } from "../harness/deadline";
 import { freePort } from "../harness/ports";
@@ -134,13 +133,6 @@ describe.each([
   });
 });
 
-/** Writes the manual's settings for pnpm, and further entries of `allowBuilds`. */
-function configurePnpm(app: string, ...entries: string[]): void {
-  const [settings] = /^allowBuilds:[^`]*/m.exec(readPage("docs/applications/installing.md"));
-  const added = entries.map((entry) => `  ${entry}\n`).join("");
-  writeFileSync(join(app, "pnpm-workspace.yaml"), settings + added);
-}
-
 /**
  * The commands of the manual, and the advice that the package managers print. `package.test.ts`
  * installs a Git URL with npm.
@@ -148,10 +140,7 @@ function configurePnpm(app: string, ...entries: string[]): void {
 const INSTALLATIONS: Readonly<Record<string, (app: string) => Promise<unknown>>> = {
   "the packed file with npm": (app) => run(app, ...npm, full),
   "the packed file with npm 12": (app) => run(app, ...npm12, full),
-  "the packed file with pnpm": (app) => {
-    configurePnpm(app);
-    return run(app, ...pnpm, full);
-  },
+  "the packed file with pnpm": (app) => run(app, ...pnpm, "--allow-build=msgpackr-extract", full),
   "the packed file with pnpm, without scripts": (app) =>
     run(app, ...pnpm, "--ignore-scripts", full),
   "the packed file with Bun": (app) => run(app, ...bun, full),
@@ -161,10 +150,10 @@ const INSTALLATIONS: Readonly<Record<string, (app: string) => Promise<unknown>>>
     await run(app, ...npm12, gitUrl);
   },
   "a Git URL with pnpm": async (app) => {
-    configurePnpm(app);
     const advice = await failure(run(app, ...pnpm, gitUrl));
     const [allowed] = /"balsa@git\S+": true/.exec(advice) ?? [advice];
-    configurePnpm(app, allowed);
+    const builds = [allowed, "msgpackr-extract: true"];
+    writeFileSync(join(app, "pnpm-workspace.yaml"), `allowBuilds:\n  ${builds.join("\n  ")}\n`);
     await run(app, ...pnpm, gitUrl);
   },
   "a Git URL with Bun": async (app) => {
@@ -208,6 +197,14 @@ test("balsa keeps its runtime when the application removes the same version of B
   await run(app, ...npm, full, `bun@${packageJson.devDependencies.bun}`);
   await run(app, "npm", "uninstall", "--no-audit", "bun");
   expect(await run(app, "npx", "balsa", "--version")).toStartWith(`${version}+`);
+});
+
+test("balsa finds its runtime after pnpm has run the install script of bun", async () => {
+  const app = createApplication("own Bun with pnpm");
+  const dependencies = { bun: packageJson.devDependencies.bun };
+  writeFileSync(join(app, "package.json"), JSON.stringify({ dependencies }));
+  await run(app, ...pnpm, "--allow-build=bun", "--allow-build=msgpackr-extract", full);
+  expect(await run(app, join(app, "node_modules/.bin/balsa"), "--version")).toStartWith(version);
 });
 
 test("without optional dependencies, balsa prints advice that works", async () => {

@@ -52,7 +52,7 @@ describe("status", () => {
     const cli = new TestCli({ nodes: 3, streams: true });
     const { cluster } = cli.node;
     for (const id of [1, 3]) {
-      const { host } = inspect(cluster.node(id));
+      const { raft } = inspect(cluster.node(id));
       cluster.act(() => host.step({ type: "disk.hung" }));
     }
     const { out } = await cli.run(["status"]);
