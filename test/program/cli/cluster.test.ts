@@ -53,7 +53,7 @@ describe("status", () => {
     const { cluster } = cli.node;
     for (const id of [1, 3]) {
       const { raft } = inspect(cluster.node(id));
-      cluster.act(() => host.step({ type: "disk.hung" }));
+      cluster.act(() => raft.step({ type: "disk.hung" }));
     }
     const { out } = await cli.run(["status"]);
     expect(out).toMatch(/1 +Follower \(disk hangs\).*\n +2 +Leader +1 .*\n +3 +Follower \(disk/);
