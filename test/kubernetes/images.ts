@@ -4,6 +4,7 @@ import { dirname, join } from "node:path";
 import { $ } from "bun";
 import { projectRoot } from "../architecture/source";
 import { checkOutVersion } from "../cluster/harness/earlier-version";
+import { bunOf } from "../cluster/harness/node-process";
 import { RELEASES } from "../released/releases";
 
 export const IMAGE_REPOSITORY = "localhost/balsa";
@@ -29,7 +30,7 @@ export async function buildImages(folder: string): Promise<void> {
     await $`${buildah} push ${image} docker-archive:${join(folder, archive)}:${image}`.quiet();
   };
   const buildBalsa = async (root: string, archive: string) => {
-    await $`${process.execPath} scripts/build-rootfs.ts`.cwd(root).quiet();
+    await $`${bunOf(root)} scripts/build-rootfs.ts`.cwd(root).quiet();
     const chart = await Bun.file(join(root, "deploy/helm/balsa/Chart.yaml")).text();
     const { appVersion } = Bun.YAML.parse(chart) as { appVersion: string };
     const [file, rootfs] = [join(root, "deploy/Containerfile"), join(root, "dist/rootfs")];

@@ -25,7 +25,7 @@ import { NamedNodes } from "../harness/named-nodes";
 import type { NodeProcess } from "../harness/node-process";
 import { hasPrometheus, JOB, Prometheus, readMonitoringFile, WINDOW } from "../harness/prometheus";
 import { mayMount, resizeDisk, withSmallDisks } from "../harness/small-disks";
-import { bash, faulty } from "../harness/wrappers";
+import { bash, faulty, preloading } from "../harness/wrappers";
 
 /** The alerts that each kind of trouble raises. */
 const RAISED_BY = {
@@ -435,7 +435,7 @@ describe.skipIf(!hasPrometheus)("Prometheus", () => {
 
   test("alerts on a process near its memory limit", () => {
     const preload = join(projectRoot, "test/program/process/leaking-node.ts");
-    const wrapper = () => bash(`exec "$1" --preload ${preload} "\${@:2}"`);
+    const wrapper = () => preloading(preload);
     return withCluster({ size: 1, wrapper }, async (cluster) => {
       await using prometheus = await scrape(cluster);
       const node = cluster.node(1);

@@ -7,17 +7,18 @@ import { afterAll, beforeAll, expect, test } from "bun:test";
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { RUNTIME_ENV } from "../../../src/program/process/runtime-settings";
 import { credentialsOf } from "../../support/certificates";
 import { hasPrograms, requires } from "../../support/requirements";
 import { EVENT_MS_MAX } from "../../support/timeouts";
 import { type Cluster, withCluster } from "../harness/cluster";
 import { eventually } from "../harness/deadline";
+import { withRuntime } from "../harness/wrappers";
 
 const canHang =
   requires(process.platform === "linux", "needs Linux") && hasPrograms({ gcc: "gcc" });
 
 const root = mkdtempSync(join(tmpdir(), "balsa-hangs-"));
+/** Its supervisor thread does not survive `exec`, so the launcher must not load it. */
 const library = join(root, "hanging-calls.so");
 beforeAll(async () => {
   const source = join(import.meta.dir, "../harness/hanging-calls.c");
@@ -88,9 +89,10 @@ async function withNode(usesS3: boolean, scenario: (rig) => Promise<void>): Prom
     ];
   };
   const wrapper = (_: number, folder: string) => [
-    ...["env", `LD_PRELOAD=${library}`, `HANGS=${folder}`, "UV_THREADPOOL_SIZE=2", "no_proxy=*"],
+    ...["env", "no_proxy=*"],
     `S3_ENDPOINT=http://outside-s3.test:${bucket.port}`,
     ...["S3_ACCESS_KEY_ID=id", "S3_SECRET_ACCESS_KEY=secret"],
+    ...withRuntime([], { LD_PRELOAD: library, HANGS: folder, UV_THREADPOOL_SIZE: "2" }),
   ];
   await withCluster({ size: 1, flags, wrapper }, async (cluster) => {
     const added = await request(cluster, "cluster/members?learner=true&wait=false", {
@@ -189,8 +191,8 @@ test.if(canHang && hasPrograms({ taskset: "util-linux" }))(
   () => {
     const core = /Cpus_allowed_list:\s*(\d+)/.exec(readFileSync("/proc/self/status", "utf8"))?.[1];
     const wrapper = (_: number, folder: string) => [
-      ...["taskset", "-c", `${core}`, "env", `LD_PRELOAD=${library}`, `HANGS=${folder}`],
-      ...Object.entries(RUNTIME_ENV).map((entry) => entry.join("=")),
+      ...["taskset", "-c", `${core}`],
+      ...withRuntime([], { LD_PRELOAD: library, HANGS: folder }),
     ];
     return withCluster({ size: 1, wrapper }, async (cluster) => {
       const blocked = join(cluster.folder, "fdatasync.blocked");

@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { createClient } from "../../../src/client/index";
 import { CA, hasOpenssl, KEY_TYPES, NO_KEY_IDS, OpensslFolder } from "../../support/openssl";
 import { runProgram } from "../../support/run-program";
+import { balsaCommand } from "../harness/node-process";
 import { freePort } from "../harness/ports";
 
 const source = (path: string) => join(import.meta.dir, "../../../src", path);
@@ -23,7 +24,7 @@ function startNode(folder: OpensslFolder, id: number, cluster: string) {
     "peer-tls-ca": folder.at("issuing.crt"),
   };
   const args = Object.entries(flags).flatMap(([name, value]) => [`--${name}`, `${value}`]);
-  const child = Bun.spawn([process.execPath, source("main.ts"), ...args], { stderr: "pipe" });
+  const child = Bun.spawn([...balsaCommand(), "serve", ...args], { stderr: "pipe" });
   const stop = () => {
     child.kill("SIGKILL");
     return child.exited.then(() => {});

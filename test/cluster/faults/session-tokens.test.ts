@@ -5,9 +5,9 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { TEST_MS_MAX } from "../../support/timeouts";
 import { until } from "../../support/until";
+import { balsaCommand } from "../harness/node-process";
 import { freePort } from "../harness/ports";
 
-const MAIN = join(import.meta.dir, "../../../src/main.ts");
 const ANN = { name: "ann", password: "correct horse" };
 
 const post = (address, path, body, headers = {}) =>
@@ -30,7 +30,7 @@ test(
     const start = (node) => {
       const flags = Object.entries({ ...node, cluster, data: join(folder, `${node.id}`) });
       const args = flags.flatMap(([name, value]) => [`--${name}`, `${value}`]);
-      return Bun.spawn([process.execPath, MAIN, ...args], { stderr: "ignore" });
+      return Bun.spawn([...balsaCommand(), "serve", ...args], { stderr: "ignore" });
     };
     const stop = (child) => {
       child.kill("SIGKILL");

@@ -27,9 +27,9 @@ export class MemoryGroup {
     }
   }
 
-  /** A command prefix that runs a program in this group, with the allocator's default settings. */
+  /** A command prefix that runs a program in this group. */
   get wrapper(): readonly string[] {
-    const script = 'unset MIMALLOC_PURGE_DELAY MIMALLOC_PURGE_HOLES; echo $$ > "$0" && exec "$@"';
+    const script = 'echo $$ > "$0" && exec "$@"';
     return ["sh", "-c", script, join(this.#path, "cgroup.procs")];
   }
 

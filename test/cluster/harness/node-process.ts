@@ -15,7 +15,7 @@ export interface NodeOptions {
   readonly founders: string | null;
   readonly dataDirectory: string;
   readonly logFile: string;
-  /** The `balsa` command that starts the node, such as `restore FILE`. */
+  /** The `balsa` command that starts the node, such as `restore FILE`. Defaults to `serve`. */
   readonly command?: readonly string[] | undefined;
   /** Extra command-line flags. */
   readonly flags: readonly string[];
@@ -27,14 +27,21 @@ export interface NodeOptions {
 
 const LOG_LINES_SHOWN = 60;
 
-/** Makes a node retain freed memory, as `balsa dev` does, unless already configured. */
-export const keptMemory = { MIMALLOC_PURGE_DELAY: "-1", MIMALLOC_PURGE_HOLES: "0" };
+/** Returns the Bun that a checkout has installed. */
+export const bunOf = (root: string): string => join(root, "node_modules/.bin/bun");
 
-/** Returns the environment without inherited Balsa settings. */
-export const cleanEnvironment = () => ({
-  ...keptMemory,
-  ...Object.fromEntries(Object.entries(process.env).filter(([name]) => !/^BALSA_/.test(name))),
-});
+/** Returns the environment without inherited settings of Balsa and of the allocator. */
+export const cleanEnvironment = (): Record<string, string | undefined> =>
+  Object.fromEntries(
+    Object.entries(process.env).filter(([name]) => !/^(BALSA|MIMALLOC)_/.test(name)),
+  );
+
+/** Returns the `balsa` command of a checkout, which selects its Bun and the runtime's settings. */
+export function balsaCommand(root: string = projectRoot): readonly string[] {
+  const launcher = join(root, "src/balsa.sh");
+  // Release 0.1.0 has no launcher.
+  return existsSync(launcher) ? [launcher] : [bunOf(root), join(root, "src/balsa.ts")];
+}
 
 export class NodeProcess {
   private child: Bun.Subprocess | null = null;
@@ -63,8 +70,8 @@ export class NodeProcess {
     this.child = Bun.spawn(
       [
         ...wrapper,
-        process.execPath,
-        ...(this.options.command ? ["src/balsa.ts", ...this.options.command] : ["src/main.ts"]),
+        ...balsaCommand(version),
+        ...(this.options.command ?? ["serve"]),
         ...(this.options.isNamed ? [] : ["--id", String(id)]),
         ...(founders === null ? [] : ["--cluster", founders]),
         ...["--api", `127.0.0.1:${apiPort}`, "--data", dataDirectory, ...flags],

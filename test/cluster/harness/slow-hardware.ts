@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { type Cluster, type ClusterOptions, withCluster } from "./cluster";
 import { freePort } from "./ports";
 import { type LinkSpeed, slowProxy } from "./slow-proxy";
-import { bash } from "./wrappers";
+import { preloading } from "./wrappers";
 
 /** The speed of all nodes. An absent field means full speed. */
 export interface Hardware extends LinkSpeed {
@@ -36,8 +36,7 @@ export async function withSlowHardware(
     },
     wrapper: (_id, folder) => {
       setSyncDelay(folder);
-      const preloading = bash(`exec "$1" --preload "${PRELOAD}" "\${@:2}"`);
-      return ["env", `SYNC_DELAY_FILE=${delayFile(folder)}`, ...preloading];
+      return preloading(PRELOAD, { SYNC_DELAY_FILE: delayFile(folder) });
     },
   };
   await withCluster(slowed, (cluster) =>

@@ -1,13 +1,39 @@
-/**
- * Wrapper commands for a node. `$1` is Bun, `$2` is the program, and the rest are its arguments.
- */
+/** Wrapper commands for a node. `$1` is the launcher, and the rest are its arguments. */
 import { join } from "node:path";
+import { RUNTIME_ENV } from "../../../src/program/process/runtime-settings";
 import { projectRoot } from "../../architecture/source";
 
 export const bash = (script: string): readonly string[] => ["bash", "-c", script, "bash"];
+
+/**
+ * Replaces the launcher, which accepts no settings for the runtime, with Bun and these flags. The
+ * node has the launcher's settings and `variables`, which no shell sees. Use this wrapper last.
+ */
+export const withRuntime = (
+  flags: readonly string[],
+  variables: Readonly<Record<string, string>> = {},
+): readonly string[] => {
+  const settings = Object.entries({ ...RUNTIME_ENV, ...variables }).map((entry) => entry.join("="));
+  const command = [
+    "env",
+    ...settings,
+    process.execPath,
+    "--no-env-file",
+    ...flags,
+    join(projectRoot, "src/balsa.ts"),
+  ];
+  const script = `exec "\${@:1:${command.length}}" "\${@:${command.length + 2}}"`;
+  return [...bash(script), ...command];
+};
+
+/** Loads `file` into the node before it starts. */
+export const preloading = (
+  file: string,
+  variables: Readonly<Record<string, string>> = {},
+): readonly string[] => withRuntime(["--preload", file], variables);
 
 /** Injects `fault` when the node receives SIGUSR2. */
 export const faulty = (
   fault: "sync" | "slow-sync" | "hung-sync" | "partition" | "assertion" | "memory" | "state",
 ): readonly string[] =>
-  bash(`exec "$1" ${join(projectRoot, "test/program/process/faulty-node.ts")} ${fault} "\${@:3}"`);
+  preloading(join(projectRoot, "test/program/process/faulty-node.ts"), { INJECTED_FAULT: fault });

@@ -11,6 +11,7 @@ import { eventually } from "../harness/deadline";
 import { NamedNodes } from "../harness/named-nodes";
 import type { NodeProcess } from "../harness/node-process";
 import { expectPlaygroundAt, withPlaygroundCommand } from "../harness/playground-files";
+import { preloading } from "../harness/wrappers";
 import { waitForElement } from "./page-actions";
 
 /** A highlighted state shows that the simulation and the layout worker both run. */
@@ -37,7 +38,7 @@ test(
   () =>
     NamedNodes.run(async (nodes) => {
       const preload = join(import.meta.dir, "../harness/module-report.ts");
-      nodes.variables = [`BUN_OPTIONS=--preload=${preload}`];
+      nodes.variables = preloading(preload);
       nodes.start("a");
       await nodes.settled("a");
       const isOfPages = (path: string) =>

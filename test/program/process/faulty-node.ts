@@ -1,6 +1,6 @@
 /**
- * A node that injects a fault on SIGUSR2. The first argument selects what fails: every data sync of
- * the log, an invariant of the applied state, a key's value in memory, or the next value written.
+ * Preloaded into a node to inject a fault on SIGUSR2. `INJECTED_FAULT` selects what fails: every
+ * sync of the log, an invariant of the applied state, a value in memory, or the next value written.
  * With `slow-sync`, syncs of the log are slow until the next signal. With `hung-sync`, they hang.
  * With `partition`, nothing passes between the node and its peers until the next signal.
  */
@@ -8,7 +8,6 @@
 import { assert } from "../../../src/base/assert";
 import { textToKey } from "../../../src/model/key";
 import { DataDirectory } from "../../../src/platform/files";
-import { runNode } from "../../../src/program/node/run-node";
 import { KvProjection } from "../../../src/store/kv/kv-projection";
 import { KvState } from "../../../src/store/kv/kv-state";
 import { memoryOf } from "../../store/kv/memory-of";
@@ -19,7 +18,7 @@ const SPOILED_KEY = "spoiled";
 
 const SLOW_SYNC_MS = 700;
 
-const [fault, ...args] = process.argv.slice(2);
+const fault = process.env.INJECTED_FAULT;
 let isFailing = false;
 let present: KvProjection | null = null;
 /** The syncs and the traffic that wait for the next signal. */
@@ -82,5 +81,3 @@ KvState.prototype.put = function failing(id, item) {
     value: { kind: "text", bytes, start: 0, end: bytes.length },
   });
 };
-
-process.exitCode = await runNode(args);

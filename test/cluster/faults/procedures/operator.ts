@@ -15,11 +15,10 @@ import {
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type ClientOptions, createClient } from "../../../../src/client/index";
-import { projectRoot } from "../../../architecture/source";
 import { readPage } from "../../../support/markdown";
 import { EVENT_MS_MAX } from "../../../support/timeouts";
 import { eventually, pause } from "../../harness/deadline";
-import { cleanEnvironment } from "../../harness/node-process";
+import { balsaCommand, cleanEnvironment } from "../../harness/node-process";
 import { freePort } from "../../harness/ports";
 
 const POLL_MS = 200;
@@ -64,7 +63,7 @@ export class Operator {
 
   constructor() {
     mkdirSync(this.path("dist"));
-    const script = `#!/bin/sh\nexec "${process.execPath}" "${projectRoot}/src/balsa.ts" "$@"\n`;
+    const script = `#!/bin/sh\nexec "${balsaCommand().join('" "')}" "$@"\n`;
     writeFileSync(this.path("dist/balsa"), script, { mode: 0o755 });
   }
 
