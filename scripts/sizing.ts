@@ -14,8 +14,6 @@ const START_MS_MAX = 600_000;
 /** Lets the runtime collect the garbage of loading. */
 const SETTLE_MS = 3000;
 const TICKS_PER_SECOND = 100;
-/** The harness would otherwise make the allocator keep freed memory. */
-const DEFAULT_ALLOCATOR = ["env", "-u", "MIMALLOC_PURGE_DELAY", "-u", "MIMALLOC_PURGE_HOLES"];
 
 const mebibytes = (bytes: number) => `${Math.round(bytes / 2 ** 20)} MiB`;
 const findNumber = (text: string, name: string) =>
@@ -38,7 +36,7 @@ async function measure(keys: number, valueBytes: number): Promise<readonly strin
   let row: readonly string[] = [];
   await withCluster(options, async (cluster) => {
     await cluster.node(1).stop();
-    const node = cluster.restarted(cluster.node(1), { flags: [], wrapper: DEFAULT_ALLOCATOR });
+    const node = cluster.restarted(cluster.node(1), { flags: [] });
     const url = `http://127.0.0.1:${node.apiPort}`;
     await eventually(
       "a start",

@@ -184,7 +184,7 @@ test.each(Object.entries(INSTALLATIONS))(
   },
 );
 
-test("a clone with CRLF settings builds and runs without the development dependencies", async () => {
+test("a clone with core.autocrlf builds and runs without development dependencies", async () => {
   const clone = join(folder, "clone");
   await run(folder, "git", "clone", "--config", "core.autocrlf=true", projectRoot, clone);
   await run(clone, ...npm, "--omit=dev");
