@@ -12,6 +12,8 @@ export interface WatchRequest {
   readonly wantsPrevious: boolean;
   /** Whose share of the budgets the watch uses. The service sets it. */
   readonly holder?: Holder;
+  /** Called in place of each regular progress notification while the watch is catching up. */
+  readonly onBehind?: (() => void) | undefined;
 }
 
 /** A change of one key. */

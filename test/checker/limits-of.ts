@@ -35,6 +35,7 @@ const smallLimits = {
   watchMessageChanges: 2,
   watchMessageBytes: 100,
   watchWorkPerTurn: 5,
+  watchBlockChanges: 2,
   watchCacheBytes: 2000,
   watchStallMs: 2000,
   leasesExpiredMax: 1,

@@ -23,6 +23,10 @@ export class ChangeReader {
   get oldestRevision(): Revision {
     return this.#state().eventsFrom;
   }
+  /** The position of the oldest change that can still be read. */
+  get first(): number {
+    return this.#state().events.first;
+  }
   /** The position that the next change will get. An unfinished entry does not count. */
   get end(): number {
     const { events, unfinished } = this.#state();

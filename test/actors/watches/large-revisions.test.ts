@@ -9,7 +9,7 @@ const txn = (success) => ({ op: "txn", idempotencyKey: null, compares: [], succe
 const put = (key) => ({ op: "put", key, value: text(""), lease: 0, wantsPrevious: false });
 const remove = (span) => ({ op: "delete", ...span, wantsPrevious: false });
 const KEYS = Array.from({ length: 1000 }, (_, at) => `k${1000 + at}`);
-const LIMITS = { watchMessageChanges: 50, watchWorkPerTurn: 100 };
+const LIMITS = { watchBlockChanges: 4, watchMessageChanges: 50, watchWorkPerTurn: 100 };
 
 /** Deletes all keys under some watches, and counts the keys that are read from the history. */
 function deleteUnder(spans, options = {}) {
@@ -48,7 +48,7 @@ test("watchers of single keys do not each read the whole revision", () => {
   const { clock, counts, watchers } = deleteUnder(watched.map(one));
   clock.settle();
   expect(watchers.flatMap(keysOf)).toEqual(watched);
-  expect(counts.keyAt).toBeLessThan(3 * KEYS.length);
+  expect(counts.keyAt / watchers.length).toBeLessThan(KEYS.length / 8);
 });
 
 test("a watch of other keys stays current, so an immediate compaction does not close it", () => {
@@ -61,7 +61,11 @@ test("a watch of other keys stays current, so an immediate compaction does not c
 test("every watcher gets exactly its changes of revisions of any size and order", () => {
   const { below: upTo, pick } = randomFrom(seededRandom("large").below(2 ** 31));
   const limits = { watchMessageChanges: 4, watchWorkPerTurn: 6, watchMessageBytes: 16 };
-  const { clock, log, projection, watch } = watching({ ...limits, watchCacheBytes: 4000 });
+  const { clock, log, projection, watch } = watching({
+    ...limits,
+    watchBlockChanges: 2,
+    watchCacheBytes: 4000,
+  });
   const keys = KEYS.slice(0, 40);
   const drawSpan = () =>
     pick([one(pick(keys)), below(`k10${upTo(5)}`), { key: pick(keys), end: pick(keys) }]);

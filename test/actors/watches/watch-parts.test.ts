@@ -1,8 +1,8 @@
-/** Compares the index of watchers, the search of large revisions and the messages with models. */
+/** Compares the index of watchers, the index of the history and the messages with models. */
 import { expect, test } from "bun:test";
-import { findMatches, LargeRevisions } from "../../../src/actors/watches/large-revisions";
+import { HistoryIndex } from "../../../src/actors/watches/history-index";
 import { WatchIndex } from "../../../src/actors/watches/watch-index";
-import { WatchMessages } from "../../../src/actors/watches/watch-messages";
+import { MessageCache, WatchMessages } from "../../../src/actors/watches/watch-messages";
 import { isWithin, spanOfPrefix } from "../../../src/model/txn";
 import { seededRandom } from "../../support/seeded-random";
 
@@ -37,24 +37,29 @@ test("the index finds exactly the watchers of a key, at a cost that follows its 
   }
 });
 
-test("a window of a large revision is read once, and then skipped or bisected", () => {
-  for (let round = 0; round < 300; round++) {
-    const keys = Array.from({ length: 6 }, () => pick(KEYS));
-    const sorted = keys.slice(1, 5).sort();
-    if (round % 2 === 0) keys.splice(1, 4, ...sorted);
-    const changes = { keyAt: (position: number) => keys[position] };
-    const large = new LargeRevisions(changes, 0);
-    const spans = [drawSpan()];
-    const scanned = findMatches(changes, spans, 1, 5);
-    expect(large.findMatches(spans, 1, 5)).toEqual(scanned);
-    const { end, key } = spans[0];
-    const isOutside = key > sorted[3] || (end === null ? key < sorted[0] : end <= sorted[0]);
-    const isSorted = `${keys.slice(1, 5)}` === `${sorted}`;
-    const work = isOutside || isSorted ? 1 + scanned.positions.length : 4;
-    expect(large.findMatches(spans, 1, 5)).toEqual({ ...scanned, work });
-    const several = [...spans, drawSpan()];
-    large.clear();
-    expect(large.findMatches(several, 1, 5)).toEqual(findMatches(changes, several, 1, 5));
+test.each([
+  ["short keys", 1000, 0],
+  ["keys that are too long to sort", 20, 0],
+  ["positions beyond 32 bits", 1000, 2 ** 32 - 200],
+])("the index of a moving history agrees with a scan: %s", (_, watchCacheBytes, first) => {
+  const keys = new Map();
+  const changes = { first, end: first, keyAt: (at) => keys.get(at) ?? expect.unreachable() };
+  const index = new HistoryIndex(changes, { watchBlockChanges: 2, watchCacheBytes });
+  for (let round = 0; round < 500; round++) {
+    for (let added = 1 + below(20); added > 0; added--) {
+      keys.set(changes.end++, below(15) === 0 ? pick(KEYS) : pick(["A", "z"]));
+    }
+    while (keys.size > 400) keys.delete(changes.first++);
+    const spans = drawSpans();
+    const start = changes.first + below(keys.size);
+    const end = start + 1 + below(changes.end - start);
+    const matches = [...keys.keys()].filter(
+      (at) => at >= start && at < end && spans.some((span) => isWithin(keys.get(at), span)),
+    );
+    const skip = (workMax) => index.skipUnrelated(spans, start, end, { work: 0 }, workMax);
+    expect(skip(5)).toBeWithin(start, (matches[0] ?? end) + 1);
+    expect(skip(Infinity)).toBe(matches[0] ?? end);
+    expect(index.findMatches(spans, start, end, { work: 0 })).toEqual(matches);
   }
 });
 
@@ -87,7 +92,7 @@ test("watchers share a message only if they get the same part", () => {
 
 test("the messages of large revisions outlast a turn, up to a size limit and until cleared", () => {
   const messageBytes = 2 * 10 + 2 * 256;
-  const large = new LargeRevisions(tenBytesEach, 2 * messageBytes);
+  const large = new MessageCache(2 * messageBytes);
   const inNewTurn = (position: number) =>
     new WatchMessages(tenBytesEach, 100).of(partOf([position]), large);
   let previous = null;
