@@ -14,7 +14,7 @@ export interface Row {
 }
 
 export interface Table {
-  /** Names the table's place in `bench/README.md`. */
+  /** Names the table's place in `bench/README.md`. A scenario's only table has its name. */
   readonly id: string;
   readonly title: string;
   readonly rows: readonly Row[];

@@ -7,6 +7,7 @@ import { formatHeadlines, formatSummary, formatTable } from "./tables";
 
 export const RESULTS_FILE = join(projectRoot, "bench/results.json");
 const CLOSING = "<!-- end of results -->";
+const NOT_MEASURED = "The published run does not include this scenario.";
 
 const caution = ({ isQuick }: Results): string =>
   isQuick ? "**These figures come from a quick run and are not reliable.**\n\n" : "";
@@ -45,7 +46,10 @@ export function withParts(page: string, parts: Readonly<Record<string, string>>)
 
 /** Returns the path and the new text of each page that shows results. */
 export async function renderPages(results: Results): Promise<ReadonlyMap<string, string>> {
-  const tables = TABLES.map(({ id, rows }) => [id, formatTable(results.samples, rows)]);
+  const tables = TABLES.map(({ id, rows }) => [
+    id,
+    formatTable(results.samples, rows) || NOT_MEASURED,
+  ]);
   const partsByPage = {
     "README.md": { summary: caution(results) + formatSummary(results.samples, SUMMARY_ROWS) },
     "bench/README.md": { run: describeRun(results), ...Object.fromEntries(tables) },
