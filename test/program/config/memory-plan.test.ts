@@ -67,6 +67,7 @@ test("buffers shrink only under a small memory limit", () => {
   expect(planMemory(4096 * MiB, 5).limits).toEqual({
     ...defaultLimits,
     quotaBytes: 5,
+    watchStreamsMax: 8_192,
     installBytesMax: expect.any(Number),
     deleteResultsShareMax: 1.5 * (deriveQuota(4096 * MiB) / 5),
   });
@@ -76,6 +77,16 @@ test("buffers shrink only under a small memory limit", () => {
   expect(limits).toMatchObject({ downloadBytesMax: 16 * MiB, watchBufferBytesMax: 16 * MiB });
   expect(Math.floor(limits.watchBytesMax / MiB)).toBe(21);
   expect(storeLimits.recentBytesMax).toBe(4 * MiB);
+});
+
+test.each([
+  [256, 100_000, 1_024],
+  [1_024, 100_000, 2_048],
+  [16_384, 17_500, 10_500],
+  [16_384, 896, 1_024],
+  [65_536, 1_000_000, 65_536],
+])("%d MiB and %d connections allow %d watch streams", (size, connections, streams) => {
+  expect(planMemory(size * MiB, null, connections).limits.watchStreamsMax).toBe(streams);
 });
 
 test("--quota-bytes takes a size, and an unsafe one logs a warning", () => {
