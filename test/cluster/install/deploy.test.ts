@@ -221,6 +221,11 @@ test.skipIf(!hasPrograms({ "docker-compose": "docker-compose" }, "conda-forge"))
   },
 );
 
+test("the unit waits for a volume at its data directory", () => {
+  const [unit, service] = readPage("deploy/systemd/balsa.service").split("[Service]");
+  expect(unit.split("\n")).toContain(`RequiresMountsFor=${/BALSA_DATA=(.+)/.exec(service)?.[1]}`);
+});
+
 test("the unit restarts a node that could not start, without a limit", () => {
   const settings = readPage("deploy/systemd/balsa.service").match(/^(Restart|StartLimit).*/gm);
   expect(settings).toEqual(["StartLimitIntervalSec=0", "Restart=on-failure", "RestartSec=5"]);
