@@ -127,6 +127,27 @@ describe("a node with certificates", () => {
     await Promise.all([one.until("it presented no certificate"), closed.promise]);
   });
 
+  test.each([
+    ["interrupted", [22, 3, 1, 0, 200, 1], "the connection closed during the TLS handshake"],
+    ["malformed", [22, 3, 1, 0, 4, 1, 0, 0, 0], "handshake failed (CLIENTHELLO_PARSE_FAILED)"],
+  ])("does not blame the certificate if a handshake is %s", async (_, bytes, reason) => {
+    const one = await startNode(1, credentialsOf({ name: "node-1" }));
+    const [hostname = "", port] = (one.links.address ?? "").split(":");
+    const socket = await Bun.connect({ hostname, port: Number(port), socket: { data() {} } });
+    socket.end(Uint8Array.from(bytes));
+    await until(() => one.events.length > 0);
+    expect(one.events).toEqual([expect.stringContaining(reason)]);
+  });
+
+  test("reports that a dialed peer interrupted the handshake", async () => {
+    const one = await startNode(1, credentialsOf({ name: "node-1" }));
+    const socket = { data: (accepted: Bun.Socket) => void accepted.end() };
+    const peer = Bun.listen({ hostname: "127.0.0.1", port: 0, socket });
+    closers.push(() => peer.stop(true));
+    one.links.setPeers([{ id: nodeId(2), address: `127.0.0.1:${peer.port}` }]);
+    await until(() => one.links.links()[0]?.reason?.includes("closed during the TLS handshake"));
+  });
+
   test("sends nothing to a peer with the certificate of another node", async () => {
     const one = await startNode(1, credentialsOf({ name: "node-1" }));
     const two = await startNode(2, credentialsOf({ name: "node-3" }));
