@@ -113,6 +113,39 @@ test("names the nodes that a recovery removed, although a new member starts with
   const transitions = [{ ...founding, node: 4, wall_ms: cluster.nowMs }];
   const nodes = [...data.nodes, { ...data.nodes[0], id: 4, transitions }];
   expect(textOf({ ...data, nodes })).toContain("The recovery removed nodes 2 and 3.");
+  expect(textOf(data)).not.toContain("rival");
+});
+
+test.each([
+  ["kept running", 0, 2],
+  ["came back", 2, 2],
+  ["came back without a quorum", 2, 1],
+])("reports whether removed nodes that %s formed a rival cluster", (_, killed, running) => {
+  const cluster = new RecordedCluster();
+  const { sim } = cluster;
+  const [survivor] = sim.others(sim.leader());
+  const lost = sim.others(survivor);
+  for (const node of [survivor, ...lost.slice(0, killed)]) sim.kill(node);
+  cluster.write(2_000);
+  cluster.recover(survivor);
+  sim.isolate(survivor);
+  sim.boot(survivor);
+  const recoveredMs = cluster.nowMs;
+  for (const node of lost.slice(0, Math.min(killed, running))) sim.boot(node);
+  cluster.write(8_000);
+  const stoppedMs = cluster.nowMs;
+  for (const node of lost.slice(0, running)) cluster.shutDown(node);
+  cluster.write(2_000);
+  const data = cluster.collect();
+  const rival = /led a rival cluster from about (\S+) until at least (\S+),/;
+  const [, from, to] = rival.exec(textOf(data)) ?? [];
+  if (running < 2) return expect(from).toBeUndefined();
+  const times = [formatTime(recoveredMs), from, formatTime(stoppedMs), to];
+  expect(from).toBeString();
+  expect(times.toSorted()).toEqual(times);
+  // The window must include the rival, but not the recovery.
+  expect(textOf({ ...data, from_ms: stoppedMs - 1_000 })).toMatch(rival);
+  expect(textOf({ ...data, from_ms: data.to_ms - 500 })).not.toMatch(rival);
 });
 
 test("does not count the time in which a peer was down as part of a cut", () => {

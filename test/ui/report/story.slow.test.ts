@@ -194,7 +194,7 @@ test("ends an outage at a write that a node has counted", () => {
   expect(outages[0].to_bounds[1]).toBeLessThan(nowMs + 7_100);
 });
 
-test("names a recovery once, and ignores what the lost nodes do afterwards", () => {
+test("names a recovery once, and lists no later incidents of the lost nodes", () => {
   const cluster = new RecordedCluster();
   const { sim } = cluster;
   const [survivor] = sim.others(sim.leader());

@@ -12,6 +12,7 @@ import {
   groupOverlapping,
   instant,
   NEVER_MS,
+  overlaps,
 } from "./moments";
 import { byPosition, type Membership, type Records } from "./records";
 
@@ -180,6 +181,19 @@ function describeOrigins(records: Records, changes: readonly MemberChange[]): re
       caveat: "the records do not show whether a recovery or a restore has lost writes",
     };
   });
+}
+
+/** Describes a cluster of the nodes that a recovery removed, which the incidents do not cover. */
+export function describeRival(records: Records): readonly string[] {
+  const window = { fromMs: records.data.from_ms, toMs: records.data.to_ms };
+  const leaders = records.rivalLeaders.filter((each) => overlaps(each, window));
+  if (leaders.length === 0) return [];
+  const { fromMs, toMs } = cover(leaders);
+  return [
+    `${records.nodes(leaders.map(({ node }) => node))}, which a recovery had removed, led a ` +
+      `rival cluster from about ${formatTime(fromMs)} until at least ${formatTime(toMs)}, and ` +
+      "any writes to it are missing from the recovered cluster",
+  ];
 }
 
 const ADMISSIONS: Readonly<Record<TransitionCause<"admitted">["code"], string>> = {

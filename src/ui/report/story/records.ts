@@ -58,6 +58,8 @@ export class Records {
   readonly memberships: readonly Membership[];
   /** The first start after each `balsa recover`, oldest first. */
   readonly recoveries: readonly Transition[];
+  /** The periods in which a node was a leader after a recovery had removed it. */
+  readonly rivalLeaders: (Period & { readonly node: number })[] = [];
   readonly #runs = new Map<number, readonly Run[]>();
   readonly #joinings = new Map<number, Joining | null>();
   readonly #names: ReadonlyMap<number, string>;
@@ -76,6 +78,8 @@ export class Records {
       const own = transitions.filter(({ wall_ms }) => wall_ms < (removal?.wall_ms ?? NEVER_MS));
       this.#runs.set(id, readRuns(own, responded));
       this.#joinings.set(id, findJoining(own));
+      for (const period of removal ? findLeadership(transitions, removal.wall_ms) : [])
+        this.rivalLeaders.push({ node: id, ...period });
     }
     const errorsMs = nodes.map(({ clock, corrections }) => {
       const recent = corrections.filter(({ until_ms }) => until_ms >= from_ms);
@@ -229,6 +233,18 @@ export class Records {
     const voters = this.data.members?.members.filter(({ state }) => state === "voter");
     return voters?.map(({ id }) => id) ?? this.ids;
   }
+}
+
+/** Returns the periods after `sinceMs` in which a journal shows its node serving as the leader. */
+function findLeadership(journal: readonly Transition[], sinceMs: number): readonly Period[] {
+  return readRuns(journal, false).flatMap((run) => {
+    const roles = run.transitions.filter(({ machine }) => machine === "raft");
+    return roles.flatMap(({ to, wall_ms }, at) => {
+      const toMs = roles[at + 1]?.wall_ms ?? run.toMs;
+      if (to !== "leader.serving" || toMs <= sinceMs) return [];
+      return [{ fromMs: Math.max(wall_ms, sinceMs), toMs }];
+    });
+  });
 }
 
 /** A run without a recorded exit is known to last until its last transition. */

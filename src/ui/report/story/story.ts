@@ -16,6 +16,7 @@ import type { FaultKind } from "./faults";
 import { type FaultWithEffects, findIncidents } from "./incidents";
 import type { Tenure } from "./leaders";
 import { COUNT_CAVEAT, countWrites, describeWrites } from "./load";
+import { describeRival } from "./members";
 import { cover, formatDate, formatTime, NEVER_MS, overlaps, type Period } from "./moments";
 import {
   type Bounds,
@@ -91,6 +92,7 @@ export function writeStory(data: ReportData): Story {
       ? describeQuiet(records, tenures, window)
       : summarize(records, found, tenures, (writes?.failed ?? 0) > 0)),
     ...(writes ? [describeWrites(writes, formatPeriod(writes, data))] : []),
+    ...describeRival(records),
   ];
   const caveats = [
     ...found.filter((_, at) => shown.some((each) => each === incidents[at])).flatMap(caveatsOf),
