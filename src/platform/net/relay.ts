@@ -1,5 +1,6 @@
 /** Passes the bytes of client connections to an HTTP server of this process, and back. */
 import type { Socket, SocketAddress } from "bun";
+import { limitUnreadBytes } from "./socket-options";
 
 /** The host on which the relayed HTTP server listens. */
 export const RELAY_HOST = "127.0.0.1";
@@ -38,6 +39,7 @@ export class Relay<Identity> {
         binaryType: "uint8array",
         open: (server) => {
           server.setNoDelay(true);
+          limitUnreadBytes(server);
           port = server.localPort;
           this.#identities.set(port, identity);
           toClient = new Flow(server);

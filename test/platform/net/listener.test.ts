@@ -1,8 +1,9 @@
 import { afterEach, describe, expect, test } from "bun:test";
 import { once } from "node:events";
+import { readFileSync } from "node:fs";
 import { connect, createServer } from "node:net";
 import { connect as connectTls } from "node:tls";
-import { listen } from "../../../src/platform/net/listener";
+import { connectionsMax, listen } from "../../../src/platform/net/listener";
 import { Relay } from "../../../src/platform/net/relay";
 import { credentialsOf, ours, theirs } from "../../support/certificates";
 import { until } from "../../support/until";
@@ -38,6 +39,27 @@ function open({ credentials = { cert, key }, acceptsPlain = false, ...options } 
 const get = (url, tls = {}) => fetch(url, { tls, keepalive: false }).then((reply) => reply.text());
 const http2 = () => ({ onData() {}, onDrain() {}, onClose() {} });
 
+/** The bytes that the kernel queues in the listener's own sockets, including those of its relay. */
+function queuedBytes(port: number, serverPort: number): number {
+  const lines = readFileSync("/proc/net/tcp", "utf8").trim().split("\n").slice(1);
+  return lines.reduce((sum, line) => {
+    const fields = line
+      .trim()
+      .split(/[\s:]+/)
+      .map((field) => Number.parseInt(field, 16));
+    const [, , local, , remote, , unsent, unread] = fields;
+    const isOwn = local === port || (port !== serverPort && [local, remote].includes(serverPort));
+    return isOwn ? sum + unsent + unread : sum;
+  }, 0);
+}
+
+test("a port that verifies client certificates holds a third of the connections", () => {
+  const holds = (credentials) =>
+    connectionsMax({ certificate: { credentials }, acceptsPlain: false });
+  expect(holds({ cert, key })).toBe(connectionsMax(null));
+  expect(holds({ cert, key, ca })).toBe(Math.floor(connectionsMax(null) / 3));
+});
+
 describe.each([
   ["Bun's server on the port", {}],
   ["a relay", { acceptsPlain: true }],
@@ -62,6 +84,40 @@ describe.each([
     while (text === null) text = await get(url, { ca: theirs.certificate }).catch(() => null);
     expect(text).toBe("anonymous");
   });
+
+  test.skipIf(process.platform !== "linux")(
+    "queues little for a client that stops reading, also after a renewal",
+    async () => {
+      const body = new Uint8Array(64 * 1024 * 1024);
+      const { listener, port, renew } = open({ ...options, fetch: () => new Response(body) });
+      const renewed = credentialsOf({ hosts: [HOST], authority: theirs });
+      renew({ cert: renewed.cert, key: renewed.key });
+      const connectToRenewed = async () => {
+        const socket = connectTls({ host: HOST, port, ca: theirs.certificate });
+        await once(socket, "secureConnect");
+        return socket.on("error", () => {});
+      };
+      const socket = await until(connectToRenewed, { retriesErrors: true });
+      // The kernel enlarges the buffers of a connection that is read quickly.
+      let received = 0;
+      socket.on("data", ({ length }) => {
+        received += length;
+        if (received > body.length / 4) socket.pause();
+      });
+      socket.write("GET / HTTP/1.1\r\nHost: test\r\n\r\n");
+      let queued = 0;
+      await until(
+        () => {
+          const before = queued;
+          queued = queuedBytes(port, listener.server.port);
+          return socket.isPaused() && queued > 0 && queued === before;
+        },
+        { intervalMs: 50 },
+      );
+      socket.destroy();
+      expect(queued).toBeLessThan(512 * 1024);
+    },
+  );
 
   test("survives a broken handshake, and a stop does not wait for it", async () => {
     const { listener, port } = open(options);
