@@ -21,6 +21,8 @@ export interface NodeStatus {
   readonly diskHung?: true;
   /** Present only while it replays its log. */
   readonly replaying?: true;
+  /** Present only while it refuses watches, or has watches that stay behind. */
+  readonly watchProblems?: readonly string[];
   readonly lastContactMs: number | null;
   readonly version: string | null;
   /** Absent if the node has never connected. */

@@ -74,6 +74,7 @@ export const healthyDiagnostics = (change: Partial<Diagnostics> = {}): Diagnosti
   stalledMs: 0,
   readsInFlight: 0,
   shortBudgets: () => [],
+  watchesBehind: () => 0,
   disk: {
     hasFreeSpace: true,
     isFull: false,

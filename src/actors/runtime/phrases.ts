@@ -3,6 +3,8 @@
  */
 import { duration, formatBytes } from "../../base/wording";
 import type { QuotaStatus } from "../../model/cluster-status";
+import { WATCH_BEHIND_MS } from "../../model/limits";
+import { BUDGETS, type BudgetName, type BudgetUsage, isNearlyFull } from "../../model/shares";
 import type { NodeId, Term } from "../../model/types";
 
 export { duration, formatBytes, formatCount, formatList, formatNodes } from "../../base/wording";
@@ -42,3 +44,22 @@ export function quotaMessage({ dataBytes, nodeId, quotaBytes, state }: QuotaStat
 
 export const stallMessage = (stalledMs: number): string =>
   `writes have made no progress for ${duration(stalledMs)}`;
+
+/** Formats an amount in the unit of its budget. */
+export const formatAmount = (name: BudgetName, amount: number): string =>
+  BUDGETS[name].unit === "bytes" ? formatBytes(amount) : `${amount}`;
+
+/** Example: "the budget for watch streams is exhausted: 1024 of 1024 in use". */
+export function shortBudgetMessage(budget: Omit<BudgetUsage, "holders" | "isShort">): string {
+  const { capacity, name, used } = budget;
+  const state = isNearlyFull(budget) ? "is" : "was recently";
+  const use = `${formatAmount(name, used)} of ${formatAmount(name, capacity)} in use`;
+  return `the budget for ${BUDGETS[name].noun} ${state} exhausted: ${use}`;
+}
+
+/** Returns no message if no watch is behind. */
+export function watchesBehindMessages(count: number): readonly string[] {
+  if (count === 0) return [];
+  const subject = count === 1 ? "1 watch has" : `${count} watches have`;
+  return [`${subject} been catching up for at least ${WATCH_BEHIND_MS / 1000} s`];
+}

@@ -36,6 +36,8 @@ export interface Diagnostics {
   readonly readsInFlight: number;
   /** A function, because it counts the holders of all budgets. */
   shortBudgets(): readonly BudgetUsage[];
+  /** Counts the watches that have been catching up for `WATCH_BEHIND_MS`. */
+  watchesBehind(): number;
   readonly disk: {
     readonly hasFreeSpace: boolean;
     readonly isFull: boolean;
@@ -102,6 +104,7 @@ export function collectDiagnostics(
     stalledMs: parts.progress.stalledMs,
     readsInFlight: reads.inFlight,
     shortBudgets: () => listBudgets(parts).filter(({ isShort }) => isShort),
+    watchesBehind: () => parts.watches.behindCount,
     disk: {
       hasFreeSpace: log.hasFreeSpace,
       isFull: log.isFull,

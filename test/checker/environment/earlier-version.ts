@@ -85,6 +85,7 @@ const announcing = (transport: Transport, fields: Partial<Hello>): Transport => 
         readsHungDisk: undefined,
         readsStopNotice: undefined,
         readsReplaying: undefined,
+        readsWatchProblems: undefined,
         ...fields,
       }),
     }),
