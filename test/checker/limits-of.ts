@@ -35,7 +35,6 @@ const smallLimits = {
   watchMessageChanges: 2,
   watchMessageBytes: 100,
   watchWorkPerTurn: 5,
-  watchBlockChanges: 2,
   watchCacheBytes: 2000,
   watchStallMs: 2000,
   leasesExpiredMax: 1,
@@ -48,6 +47,9 @@ const shortHistory = { historyBytes: 3000, historyAgeMs: 0 } as const;
 
 /** Intervals short enough to elapse in a simulation. */
 const often = { compareMs: 1000, scrubEveryMs: 1000, watchProgressMs: 1000 } as const;
+
+/** A simulated history is too short for the usual blocks. */
+const smallBlocks = { watchBlockChanges: 2 } as const;
 
 /** Low retention of cached results. Retries must arrive within it to be deduplicated. */
 const smallCacheLimits = { ageMsMin: 6000, newerKeysMin: 120, evictionsPerEntryMax: 4 } as const;
@@ -116,7 +118,12 @@ function scaleDownLinks({ limits, ...rest }: Limits): Limits {
 
 function unscaledLimitsOf(setup: Setup): Limits {
   const { isCramped, isForgetful, segmentBytesMax, snapshots } = setup;
-  const limits = { ...(isCramped ? smallLimits : defaultLimits), ...often, ...setup.limits };
+  const limits = {
+    ...(isCramped ? smallLimits : defaultLimits),
+    ...often,
+    ...smallBlocks,
+    ...setup.limits,
+  };
   return {
     limits: snapshots ? smallChunks(limits, snapshots) : limits,
     storeLimits: {

@@ -79,7 +79,7 @@ export class HistoryIndex {
     return Math.min(position, first);
   }
 
-  /** Reports the matches from `position` to the end of its block, in any order. Returns that end. */
+  /** Reports matches from `position` to the end of its block, in any order. Returns that end. */
   #searchBlock(
     spans: readonly KeySpan[],
     position: number,

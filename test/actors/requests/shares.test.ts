@@ -1,4 +1,4 @@
-import { describe, expect, test } from "bun:test";
+import { describe, expect, mock, test } from "bun:test";
 import { Budget, SHORTAGE_REPORT_MS } from "../../../src/actors/requests/budget";
 import { Reads } from "../../../src/actors/requests/reads";
 import { BatchPace, OPERATIONS_PER_TURN_MAX } from "../../../src/api/rest/batch/pace";
@@ -54,6 +54,16 @@ describe("a budget", () => {
       expect([budget.used, budget.heldBy(holder)]).toEqual([open.size, countOf(holder)]);
       expect(budget.used).toBeLessThanOrEqual(20);
     }
+  });
+
+  test("does not visit its holders for each refusal", () => {
+    const budget = new Budget("watches", 100, new FakeClock());
+    budget.release(budget.take("large", 50));
+    const holds = Array.from({ length: 100 }, (_, at) => budget.claim(`${at}`, 1, () => {}));
+    const get = mock(() => 1);
+    Object.defineProperty(holds[50].holding, "amount", { get });
+    for (let at = 0; at < 100; at++) expect(budget.claim("new", 1, () => {})).toBeInstanceOf(Error);
+    expect(get).toHaveBeenCalledTimes(1);
   });
 
   test("reports a shortage for a while after a refusal", () => {

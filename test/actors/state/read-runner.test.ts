@@ -1,5 +1,5 @@
 /** Runs searches of every size, and checks their turns and that each releases what it has taken. */
-import { describe, expect, test } from "bun:test";
+import { describe, expect, mock, test } from "bun:test";
 import { ReadRunner } from "../../../src/actors/state/read-runner";
 import { overloaded, RequestError } from "../../../src/model/errors";
 import { LIST_BYTES_MAX, LIST_ITEMS_MAX } from "../../../src/model/limits";
@@ -102,6 +102,21 @@ test("once a turn has done a slice of work, only trivial searches complete in it
     expect(results.splice(0)).toHaveLength(1);
     expectIdle();
   }
+});
+
+test("postponed reads get a slice per turn, and are dropped if their client has gone", () => {
+  const { clock, done, expectIdle, read, results, runner, searchOf } = running();
+  for (let count = 0; count < 3; count++) read({ units: 40 });
+  const start = mock(() => searchOf({ units: 40 }));
+  runner.read(start, { dueMs: 1000, requester: { isDisconnected: true } }, done);
+  for (let count = 0; count < 6; count++) read({ units: 40 });
+  const served = Array(3).fill({ isLazy: false });
+  for (const expected of [served, ["invalid_request", ...served], served]) {
+    expect(results.splice(0)).toEqual(expected);
+    clock.turn();
+  }
+  expect(start).toHaveBeenCalledTimes(1);
+  expectIdle();
 });
 
 test("a read fails if it gets no memory, or if its second start fails", () => {

@@ -1,4 +1,5 @@
 /** Test helpers that change a store and record the messages of each watch. */
+import { mock } from "bun:test";
 import { defaultLimits, type NodeLimits } from "../../../src/actors/limits";
 import { Watches } from "../../../src/actors/watches/watches";
 import { textToKey } from "../../../src/model/key";
@@ -52,13 +53,16 @@ export function watching(limits: Partial<NodeLimits> = {}) {
   ) => {
     const messages: WatchMessage[] = [];
     const sink = { room };
-    const started = watches.add({ spans, from: null, wantsPrevious }, revision(from), (message) => {
+    const onBehind = mock();
+    const request = { spans, from: null, wantsPrevious, onBehind };
+    const started = watches.add(request, revision(from), (message) => {
       messages.push(message);
       return --sink.room > 0;
     });
     if (started instanceof Error) throw started;
     return {
       messages,
+      onBehind,
       cancel: started.cancel,
       requestProgress: started.requestProgress,
       /** Lets the sink accept this many more messages. */

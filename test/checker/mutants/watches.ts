@@ -1,4 +1,5 @@
 /** Bugs of watches: what etcd's own tests look for, and what its clients rely on. */
+import { HistoryIndex } from "../../../src/actors/watches/history-index";
 import type { Watches } from "../../../src/actors/watches/watches";
 import { Subscription } from "../../../src/client/subscriptions/subscription";
 import { RequestError } from "../../../src/model/errors";
@@ -290,6 +291,25 @@ export const watchMutants: readonly Mutant[] = [
       // Wait for the next progress notification.
       stage.kit.run(2000);
     }),
+  },
+  {
+    id: "catch-up-skips-too-far",
+    bug: "A watch that skips sorted blocks of the history also skips its next change.",
+    source: "ours: watches that catch up share an index",
+    caughtBy,
+    patches: (countCall) => [
+      replace<HistoryIndex["skipUnrelated"]>(
+        HistoryIndex.prototype,
+        "skipUnrelated",
+        (skip) =>
+          function (this: HistoryIndex, spans, start, end, ...rest) {
+            const position = skip.call(this, spans, start, end, ...rest);
+            if (position < start + 3 || position === end) return position;
+            countCall();
+            return position + 1;
+          },
+      ),
+    ],
   },
   {
     id: "moved-watch-repeats",

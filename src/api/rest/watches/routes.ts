@@ -1,6 +1,6 @@
 /** The route that streams changes of keys. */
 import { Elysia } from "elysia";
-import { invalidRequest } from "../../../model/errors";
+import { connectionClosed, invalidRequest } from "../../../model/errors";
 import { type KeySpan, spanOfPrefix } from "../../../model/txn";
 import { type Revision, revision } from "../../../model/types";
 import type { WatchMessage } from "../../../model/watch";
@@ -31,10 +31,12 @@ export const watchRoutes = (service: Service, streams: WatchStreams, replies: Re
       const body = await streams.open<WatchMessage>({
         credentials,
         encode: (message) => encodedMessage(message, wantsPrevious),
-        begin: (sink) =>
-          service.call(credentials, { kind: "watch", ...watchRequest, sink }, options),
+        begin: (sink, onBehind) =>
+          service.call(credentials, { kind: "watch", ...watchRequest, sink, onBehind }, options),
       });
-      return replies.body(body, EVENTS);
+      if (!request.signal.aborted) return replies.body(body, EVENTS);
+      await body.cancel();
+      throw connectionClosed("watch");
     },
     { query: WatchQuery, detail: watchDetail },
   );

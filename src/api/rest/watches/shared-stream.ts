@@ -10,8 +10,8 @@ import type { RequestError } from "../../../model/errors";
 import { SHARED_STREAM_BYTES_MAX, WATCH_STREAM_BYTES_MAX } from "../../../model/limits";
 import type { Abort, Release } from "../../../model/shares";
 import type { Watch } from "../../../model/watch";
-import { eventText, HEARTBEAT } from "../http/server-events";
-import { BUFFER_COPIES, encodedMessage } from "./streams";
+import { eventText } from "../http/server-events";
+import { BUFFER_COPIES, encodedMessage, HEARTBEAT_BYTES } from "./streams";
 
 /** Watches are paused while this much is queued, and resumed in groups of about this size. */
 const PAUSE_BYTES = 256 * 1024;
@@ -77,7 +77,7 @@ export class SharedStream {
       release: () => this.#release(),
     });
     // Headers are sent with the first byte of the body.
-    this.#writer.write(utf8Bytes(HEARTBEAT));
+    this.#writer.write(HEARTBEAT_BYTES);
     this.#scheduleHeartbeat();
   }
 
@@ -212,7 +212,7 @@ export class SharedStream {
     const { clock, hasLeader } = this.#options;
     this.#heartbeatTimer = clock.setTimeout(() => {
       this.#scheduleHeartbeat();
-      if (this.#writer.isWritable && hasLeader()) this.#writer.write(utf8Bytes(HEARTBEAT));
+      if (this.#writer.isWritable && hasLeader()) this.#writer.write(HEARTBEAT_BYTES);
     }, HEARTBEAT_MS);
   }
 

@@ -4,16 +4,19 @@ import { BodyWriter } from "../../../base/streams";
 import { WATCH_STREAM_BYTES_MAX } from "../../../model/limits";
 import type { Watch, WatchMessage } from "../../../model/watch";
 import type { Credentials, Service } from "../../service/service";
-import { endEventText, eventText } from "../http/server-events";
+import { endEventText, eventText, HEARTBEAT } from "../http/server-events";
 import { changeJson, keyValueJson } from "../keys/json";
 
 /** The HTTP server holds about as much again as is queued for a client that does not read. */
 export const BUFFER_COPIES = 2;
 
+/** Shows that a stream is alive, without claiming any progress. */
+export const HEARTBEAT_BYTES = utf8Bytes(HEARTBEAT);
+
 interface WatchStreamOptions<Message> {
   readonly credentials: Credentials;
   /** Starts the watch. If it fails, the request fails. */
-  begin(sink: (message: Message) => boolean): Promise<Watch>;
+  begin(sink: (message: Message) => boolean, sendHeartbeat: () => void): Promise<Watch>;
   encode(message: Message): Uint8Array;
 }
 
@@ -47,6 +50,9 @@ export class WatchStreams {
         watch?.cancel();
       },
     });
+    const sendHeartbeat = (): void => {
+      if (writer.queuedBytes === 0) writer.write(HEARTBEAT_BYTES);
+    };
     try {
       watch = await begin((message) => {
         if (writer.isClosed) return false;
@@ -54,7 +60,9 @@ export class WatchStreams {
         else writer.write(encode(message));
         if (!writer.isWritable) setQueued(BUFFER_COPIES * writer.queuedBytes);
         return writer.isWritable;
-      });
+      }, sendHeartbeat);
+      // Headers are sent with the first byte of the body, and the first event may take a while.
+      sendHeartbeat();
       // Another caller may have displaced the stream while its watch was starting.
       if (writer.isClosed) watch.cancel();
     } catch (error) {
