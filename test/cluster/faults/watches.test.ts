@@ -28,6 +28,7 @@ async function watch(node: NodeProcess, query: string, received?: number) {
     }
     const [message = ""] = text.split("\n\n", 1);
     text = text.slice(message.length + 2);
+    if (message.startsWith(":")) return next();
     const [, id, event = "", data = ""] =
       /^(?:id: (\d+)\n)?event: (\w+)\ndata: (.*)$/.exec(message) ?? [];
     return { id: Number(id), event, data: JSON.parse(data) };
