@@ -2,7 +2,10 @@ import { RECORD_PAYLOAD_BYTES_MAX } from "../codec/byte-writer";
 
 /** Size limits and tuning values of the store. */
 export interface StoreLimits {
-  /** A new segment starts before a batch would exceed this size. A larger batch gets its own. */
+  /**
+   * A new segment starts before a batch would exceed this size, unless a stalled sync postpones it.
+   * A larger batch gets its own.
+   */
   readonly segmentBytesMax: number;
   /**
    * Segments grow in zero-filled steps, because a sync is cheaper if the file size is unchanged.

@@ -89,6 +89,7 @@ export class StoreRig extends CrashRig {
       onDurable: (lastIndex, generation) => this.#onDurable(lastIndex, generation),
       onFatal: (error) => this.fatal.push(error),
       limits: this.limits,
+      nowMs: () => this.clock.nowMs(),
       ...options,
     });
     const records = this.records(opened);

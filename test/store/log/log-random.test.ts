@@ -1,5 +1,6 @@
-/** Checks durability under random operations, full disks and crashes. */
+/** Checks durability under random operations, stalls, full disks and crashes. */
 import { expect, test } from "bun:test";
+import { POSTPONE_AFTER_MS } from "../../../src/store/log/segmented-log";
 import { NoSpaceError } from "../../../src/store/ports";
 import { randomFrom, type SeededRandom } from "../../support/seeded-random";
 import { StoreRig } from "../store-rig";
@@ -15,7 +16,7 @@ function randomRig({ below, pick }: SeededRandom): StoreRig {
     reserveBytes: 2048,
     markEveryBytes: 500 + below(4000),
   });
-  rig.disk.syncDelayMs = () => below(4);
+  rig.disk.syncDelayMs = () => (below(4) === 0 ? 1000 : below(4));
   return rig;
 }
 
@@ -29,6 +30,7 @@ function live(rig: StoreRig, { below, pick }: SeededRandom): void {
     () => rig.append(store, 1, { first: 1 + below(log.lastIndex + 1), bytes: below(400) }),
     () => rig.vote(store, 1 + below(3)),
     () => log.rewriteDurableMark(),
+    () => rig.clock.advance(POSTPONE_AFTER_MS + 1),
     () => rig.clock.fireNext(),
     () => rig.clock.fireNext(),
     () => {
