@@ -3,7 +3,7 @@ import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { requires } from "../../support/requirements";
-import { type Cluster, withCluster } from "./cluster";
+import { type Cluster, type ClusterOptions, withCluster } from "./cluster";
 import type { NodeProcess } from "./node-process";
 
 const mount = (...args: readonly string[]) =>
@@ -29,11 +29,10 @@ export async function withSmallDisks(
   {
     ids,
     size,
-    flags = [],
-  }: {
+    ...options
+  }: Pick<ClusterOptions, "flags" | "wrapper"> & {
     readonly ids: readonly number[];
     readonly size: string;
-    readonly flags?: readonly string[];
   },
   scenario: (cluster: Cluster) => Promise<void>,
 ): Promise<void> {
@@ -46,7 +45,7 @@ export async function withSmallDisks(
     }
     const dataDirectory = (id: number, folder: string) =>
       join(ids.includes(id) ? root : folder, `${id}`);
-    await withCluster({ dataDirectory, flags }, scenario);
+    await withCluster({ ...options, dataDirectory }, scenario);
   } finally {
     for (const disk of disks) Bun.spawnSync(["umount", disk], { stderr: "ignore" });
     rmSync(root, { recursive: true, force: true });
