@@ -188,6 +188,19 @@ export const TABLES: readonly Table[] = [
     ],
   },
   {
+    id: "cloud",
+    title: "Cloud servers: slow disks, and sites 60 ms apart",
+    rows: [
+      ...["syncs of 5 ms", "syncs of 50 ms", "the leader's disk stalls for 3 s"].flatMap((disks) =>
+        rows([`${disks}, gets`, `${disks}, sets`], ["p50Ms", "p99Ms"], ON_ETCD),
+      ),
+      ...["the leader's site", "a follower's site"].flatMap((site) =>
+        rows([`${site}, gets`, `${site}, sets`, `${site}, locks`], ["p50Ms"], ON_ETCD),
+      ),
+    ],
+    headlines: ["syncs of 50 ms, gets: p50", "a follower's site, locks: p50"],
+  },
+  {
     id: "queue",
     title: "Job queue: one node, and BullMQ on Redis",
     rows: rows(WORKERS, ["perSecond"], ON_REDIS, ", jobs"),

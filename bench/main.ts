@@ -15,6 +15,7 @@ import { checkDisk, checkPrograms, type Program } from "./preflight";
 import { findObstacle, type Results, type ScenarioName, serializeResults } from "./results";
 import { buildPackage, installPackages, projectRoot, withRevision } from "./revision";
 import { measureCalls, measureCallsAgainst } from "./scenarios/calls";
+import { measureCloud } from "./scenarios/cloud";
 import { measureFailover } from "./scenarios/failover";
 import { measureFullHistory } from "./scenarios/full-history";
 import { measureKubernetes } from "./scenarios/kubernetes";
@@ -50,6 +51,7 @@ const SCENARIOS: Record<ScenarioName, Scenario> = {
   kubernetes: { measure: measureKubernetes, needs: ["etcd", "kube-apiserver"] },
   memory: { measure: measureMemory, needs: ["node", "etcd", "redis-server"] },
   failover: { measure: measureFailover, needs: ["etcd"] },
+  cloud: { measure: measureCloud, needs: ["etcd", "gcc"] },
   queue: { measure: measureQueue, against: measureQueueAgainst, needs: ["node", "redis-server"] },
   quiet: comparing(measureQuiet),
   million: comparing(measureMillionKeys),

@@ -4,6 +4,7 @@
 const SOURCES = {
   node: "nodejs.org",
   etcd: "etcd.io, or Debian's etcd-server",
+  gcc: "Debian's gcc",
   "redis-server": "Debian's redis-server",
   "kube-apiserver": "kubernetes.io, or conda-forge's kubernetes-server",
 };

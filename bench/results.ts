@@ -5,6 +5,7 @@ export const SCENARIO_NAMES = [
   "kubernetes",
   "memory",
   "failover",
+  "cloud",
   "queue",
   "quiet",
   "million",

@@ -2,6 +2,7 @@
 import { join } from "node:path";
 import { freePort } from "../../test/cluster/harness/ports";
 import { Cluster, fetchJson, type LeadershipView, type NodeConfig } from "./cluster";
+import type { ListenPort } from "./hardware";
 
 /** The gateway writes 64-bit numbers as strings. */
 interface Status {
@@ -22,15 +23,20 @@ const write = (url: string, signal: AbortSignal): Promise<unknown> =>
 const read = (url: string, signal: AbortSignal): Promise<unknown> =>
   fetchJson(`${url}/v3/kv/range`, { key: btoa("probe") }, signal);
 
-export function etcdCluster(folder: string, length = 3): Cluster {
+export function etcdCluster(
+  folder: string,
+  length = 3,
+  listenPort: ListenPort = (port) => port,
+): Cluster {
   const peerUrls = Array.from({ length }, () => `http://127.0.0.1:${freePort()}`);
   const members = peerUrls.map((peerUrl, at) => `n${at}=${peerUrl}`).join(",");
   const nodes = peerUrls.map((peerUrl, at): NodeConfig => {
     const url = `http://127.0.0.1:${freePort()}`;
+    const listenUrl = `http://127.0.0.1:${listenPort(Number(new URL(peerUrl).port))}`;
     const command = [
       ...["etcd", "--name", `n${at}`, "--data-dir", join(folder, `${at}`)],
       ...["--listen-client-urls", url, "--advertise-client-urls", url],
-      ...["--listen-peer-urls", peerUrl, "--initial-advertise-peer-urls", peerUrl],
+      ...["--listen-peer-urls", listenUrl, "--initial-advertise-peer-urls", peerUrl],
       ...["--initial-cluster", members],
     ];
     return { command, url, etcdUrl: url };
