@@ -36,6 +36,9 @@ const TITLES: Readonly<Record<MetricName, string>> = {
   failoverMs: "time until a write succeeds",
   residentMiB: "resident",
   peakMiB: "peak",
+  instanceCpuUs: "server CPU per instance",
+  instanceKiB: "memory per instance",
+  reachMs: "time until all are current",
 };
 
 const ON_ETCD: Columns = { Balsa: "balsa", etcd: "etcd" };
@@ -158,6 +161,20 @@ export const TABLES: readonly Table[] = [
     title: "Sustained writes on one node",
     rows: fullHistoryRows(ON_ETCD),
     headlines: ["a full history, sets: per second"],
+  },
+  {
+    id: "fleet",
+    title: "A fleet of service instances",
+    rows: [
+      ...rows(["a fleet starts", "a fleet rests for 1 s"], ["instanceCpuUs"], ON_ETCD),
+      ...rows(["a fleet at rest"], ["instanceKiB"], ON_ETCD),
+      ...rows(["one change"], ["reachMs"], ON_ETCD),
+      ...rows(["a resume after a gap"], ["instanceCpuUs", "reachMs"], ON_ETCD),
+    ],
+    headlines: [
+      "a fleet rests for 1 s: server CPU per instance",
+      "one change: time until all are current",
+    ],
   },
   {
     id: "kubernetes",

@@ -11,11 +11,13 @@ export interface BenchFlags {
   readonly isQuick: boolean;
   /** Saves the results there instead of publishing them. */
   readonly jsonFile: string | null;
+  /** The size of the fleet, or null for the published size. */
+  readonly instances: number | null;
 }
 
 export const USAGE =
   "usage: npm run bench -- [--only NAME,NAME] [--against COMMIT] [--passes N] [--quick] " +
-  "[--json FILE]";
+  "[--json FILE] [--instances N]";
 
 function readScenario(word: string): ScenarioName {
   const name = SCENARIO_NAMES.find((known) => known === word);
@@ -32,6 +34,7 @@ export function readFlags(words: readonly string[]): BenchFlags {
       against: { type: "string" },
       passes: { type: "string" },
       quick: { type: "boolean", default: false },
+      instances: { type: "string" },
       json: { type: "string" },
     },
   });
@@ -40,7 +43,14 @@ export function readFlags(words: readonly string[]): BenchFlags {
   if (!Number.isSafeInteger(passes) || passes < 1) {
     throw new Error("--passes must be a positive integer");
   }
+  const instances = values.instances === undefined ? null : Number(values.instances);
+  if (
+    instances !== null &&
+    !(Number.isSafeInteger(instances) && instances > 0 && only === "fleet")
+  ) {
+    throw new Error("--instances must be a positive integer, and needs --only fleet");
+  }
   const defaults = against === null ? SCENARIO_NAMES : ["calls"];
   const scenarios = [...new Set(only?.split(",") ?? defaults)].map(readScenario);
-  return { scenarios, against, passes, isQuick: quick, jsonFile: json };
+  return { scenarios, against, passes, isQuick: quick, jsonFile: json, instances };
 }

@@ -17,6 +17,7 @@ import { buildPackage, installPackages, projectRoot, withRevision } from "./revi
 import { measureCalls, measureCallsAgainst } from "./scenarios/calls";
 import { measureCloud } from "./scenarios/cloud";
 import { measureFailover } from "./scenarios/failover";
+import { measureFleet } from "./scenarios/fleet";
 import { measureFullHistory } from "./scenarios/full-history";
 import { measureKubernetes } from "./scenarios/kubernetes";
 import { measureMemory } from "./scenarios/memory";
@@ -56,6 +57,7 @@ const SCENARIOS: Record<ScenarioName, Scenario> = {
   quiet: comparing(measureQuiet),
   million: comparing(measureMillionKeys),
   history: comparing(measureFullHistory),
+  fleet: { measure: (lab) => measureFleet(lab, flags.instances), needs: ["etcd"] },
 };
 
 function exitWithError(reason: string): never {

@@ -10,6 +10,7 @@ export const SCENARIO_NAMES = [
   "quiet",
   "million",
   "history",
+  "fleet",
 ] as const;
 export type ScenarioName = (typeof SCENARIO_NAMES)[number];
 
@@ -45,6 +46,9 @@ export const UNITS = {
   failoverMs: " ms",
   residentMiB: " MiB",
   peakMiB: " MiB",
+  instanceCpuUs: " µs",
+  instanceKiB: " KiB",
+  reachMs: " ms",
 } as const;
 export type MetricName = keyof typeof UNITS;
 export type Metrics = Readonly<Partial<Record<MetricName, number>>>;

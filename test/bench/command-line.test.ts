@@ -13,10 +13,12 @@ const isLinux = requires(process.platform === "linux", "not Linux");
 describe("benchmark flags", () => {
   const read = (line: string) => readFlags(line.split(" "));
   test("select a complete run by default", () => {
-    const flags = { against: null, passes: 3, isQuick: false, jsonFile: null };
+    const flags = { against: null, passes: 3, isQuick: false, jsonFile: null, instances: null };
     expect(readFlags([])).toEqual({ ...flags, scenarios: SCENARIO_NAMES });
   });
   test("select a part of it", () => {
+    expect(read("--only fleet --instances 500").instances).toBe(500);
+    expect(() => read("--instances 500")).toThrow("needs --only fleet");
     expect(read("--quick")).toMatchObject({ passes: 1, isQuick: true });
     expect(read("--only queue,calls --passes 2 --json x.json")).toMatchObject({
       scenarios: ["queue", "calls"],
