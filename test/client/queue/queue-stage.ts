@@ -11,6 +11,8 @@ import { SimulatedCluster } from "../../../src/simulation/cluster/cluster";
 interface ProcessOptions extends Partial<ClientOptions> {
   /** How far the wall clock is ahead. */
   readonly skewMs?: number;
+  /** Draws IDs as a real process does. By default, they sort by the name of the host. */
+  readonly hasRandomIds?: boolean;
   /** Replaces requests, by returning a response. `send` passes the request on. */
   readonly intercept?: Intercept;
 }
@@ -55,7 +57,7 @@ export function startStage(requestLimits?: RequestLimits, limits: Partial<NodeLi
   cluster.run(5000);
   /** The bodies or URLs of all requests except those for leases and sessions. */
   const requests: string[] = [];
-  const spawn = ({ intercept, skewMs = 0, ...options }: ProcessOptions = {}) => {
+  const spawn = ({ hasRandomIds, intercept, skewMs = 0, ...options }: ProcessOptions = {}) => {
     const host = network.addHost(`host-${network.hosts.length}`);
     const own = host.surroundings;
     const fetch: Fetch = (url, init) => {
@@ -65,6 +67,9 @@ export function startStage(requestLimits?: RequestLimits, limits: Partial<NodeLi
       return intercept?.(body, send, url) ?? send();
     };
     const surroundings = { ...own, fetch, wallMs: () => own.wallMs() + skewMs };
+    const digit = () => Math.floor(16 * own.random()).toString(16);
+    const randomId = () => Array.from({ length: 32 }, digit).join("");
+    if (hasRandomIds) surroundings.drawIdempotencyKey = randomId;
     const endpoints = [endpointOf(cluster.first)];
     const client = createClient({ endpoints, surroundings, batching: false, ...options });
     return { client, host, queue: client.queue("q") };

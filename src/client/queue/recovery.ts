@@ -1,0 +1,101 @@
+/**
+ * Ends the claims of dead workers, with a number of requests that does not grow with the fleet.
+ *
+ * Each dead worker ranks the living ones, which take turns as they do for a new job. A worker that
+ * has ended all the claims writes the dead worker's ID to a key that all of its peers watch. Only
+ * that announcement cancels their turns, so a peer that is frozen, closing, read-only or of an
+ * earlier release cannot leave a job behind. It stays true, because a dead worker makes no claims.
+ */
+
+import type { CallOptions } from "../http/call";
+import type { ClientRuntime } from "../http/runtime";
+import { onAbort } from "../http/signals";
+import type { Claim } from "./claims";
+import type { JobRunner } from "./job-runner";
+import type { WorkerSession } from "./worker-session";
+
+/** Enough for a read and a few writes between distant sites. */
+const TURN_MS = 500;
+
+interface Pending {
+  readonly cancelTurn: () => void;
+  /** From this time on, no peer is waiting for its turn, so an announcement would save nothing. */
+  readonly lastTurnAtMs: number;
+}
+
+/** Hashes an ID, so that workers that die together are recovered by different peers. */
+const taskOf = (worker: string): number =>
+  [...worker].reduce((hash, char) => Math.imul(hash ^ char.charCodeAt(0), 0x9e3779b1), 0) >>> 12;
+
+/** The part that one session takes in the recovery. */
+export class Recovery {
+  private readonly runtime: ClientRuntime;
+  /** The dead workers that may still have claims. */
+  private readonly pending = new Map<string, Pending>();
+  /** Those for which this worker's turn has come. Null stands for a search for unknown ones. */
+  private readonly due = new Set<string | null>();
+  private isRunning = false;
+
+  constructor(
+    private readonly session: WorkerSession,
+    private readonly runner: JobRunner,
+  ) {
+    this.runtime = session.store.client.calls.runtime;
+    onAbort(this.runtime, session.signal, () => {
+      for (const { cancelTurn } of this.pending.values()) cancelTurn();
+    });
+  }
+
+  /** Looks for workers that died while this one was not watching. */
+  search(): void {
+    this.enqueue(null);
+  }
+
+  onDied(worker: string): void {
+    const { pending, runtime, session } = this;
+    if (pending.has(worker) || session.signal.aborted) return;
+    const turn = session.turnOf(taskOf(worker));
+    pending.set(worker, {
+      cancelTurn: runtime.after(turn * TURN_MS, () => this.enqueue(worker)),
+      lastTurnAtMs: runtime.nowMs() + session.lastTurn * TURN_MS,
+    });
+  }
+
+  onRecovered(worker: string): void {
+    this.pending.get(worker)?.cancelTurn();
+    this.pending.delete(worker);
+    this.due.delete(worker);
+  }
+
+  private enqueue(worker: string | null): void {
+    this.due.add(worker);
+    // It throws only when the session is lost, which the dispatcher learns from the signal.
+    if (!this.isRunning) this.run().catch(() => {});
+  }
+
+  private async run(): Promise<void> {
+    const { due, session } = this;
+    this.isRunning = true;
+    for (const worker of due) {
+      due.delete(worker);
+      const claims = await session.retry((bounds) => session.store.readOrphans(worker, bounds));
+      if (worker !== null) await this.recover(worker, claims);
+      else for (const claim of claims) this.onDied(claim.worker);
+    }
+    this.isRunning = false;
+  }
+
+  private async recover(worker: string, claims: readonly Claim[]): Promise<void> {
+    const { pending, runner, runtime, session } = this;
+    for (const claim of claims) {
+      const outcome = runner.afterDeath(claim);
+      const end = async (bounds: CallOptions) =>
+        pending.has(worker) && session.store.recover(claim, outcome.disposition, bounds);
+      if (await session.retry(end)) runner.reportEnd(claim, outcome);
+    }
+    const lastTurnAtMs = pending.get(worker)?.lastTurnAtMs ?? Number.NEGATIVE_INFINITY;
+    this.onRecovered(worker);
+    // If the announcement fails, the peer with the next turn makes it.
+    if (runtime.nowMs() < lastTurnAtMs) session.announceRecovery(worker).catch(() => {});
+  }
+}
