@@ -63,8 +63,11 @@ export class LongRequests {
    * the data of a successful reply is a `Subscription`. The attempt's signal must abort at its end.
    */
   async send(attempt: Attempt, topic: Topic, sendAlone: () => Promise<Reply>): Promise<Reply> {
-    if (topic.avoidsUrl || this.dedicated?.aborted === false) {
-      return (await this.subscribe(attempt, topic)) ?? sendAlone();
+    const mustShare = () => topic.avoidsUrl || this.dedicated?.aborted === false;
+    if (topic.prefersSharing || mustShare()) {
+      const shared = await this.subscribe(attempt, topic);
+      if (!topic.prefersSharing || mustShare()) return shared ?? sendAlone();
+      if (shared !== null && Object(shared.error).code !== "overloaded") return shared;
     }
     const { signal } = attempt.exchange;
     this.dedicated = signal;

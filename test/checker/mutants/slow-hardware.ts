@@ -191,6 +191,11 @@ const slowLock = onSlowHardware({ syncMs: 5000 }, 3, ({ demand, run }) => {
       await host.createClient({ timeoutMs: ttlMs }).lock("slow", () => holders++, { ttlMs });
     });
   }
+  // Other writes keep the disks busy, so that each commit waits for an earlier sync.
+  run.programs.start("writer", async (host) => {
+    const client = host.createClient({ timeoutMs: ttlMs, batching: false });
+    for (; holders < 2; await host.sleep(2000)) client.leases.grant(ttlMs).catch(() => {});
+  });
   demand(PROGRESS, () => holders === 2, 2 * ttlMs);
 });
 
