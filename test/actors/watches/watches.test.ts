@@ -181,7 +181,10 @@ test("delivers each change once and in order under backpressure and compaction",
   for (let round = 0; round < 8; round++) {
     const { below: upTo, pick } = randomFrom(seeds.below(2 ** 31));
     const limits = { watchMessageChanges: 4, watchMessageBytes: 12, watchWorkPerTurn: 9 };
-    const { clock, log, projection, watch, watches } = watching(limits);
+    const { clock, log, projection, watch, watches } = watching({
+      ...limits,
+      watchBlockChanges: 2,
+    });
     const model = modelled(log);
     const keys = ["a/1", "a/2", "a/3", "b/1", "b/2", "c"];
     const watchers = [];
