@@ -1,10 +1,12 @@
-/** A leader that is replaying its log, and has two ready voters to choose from. */
+/** A leader hands over to one of two ready voters, but only while it is replaying its log. */
 import { expect, test } from "bun:test";
 import { TRANSFER_RETRY_CHECKS } from "../../src/machines/raft/policy/automatic-transfer";
 import { orderSuccessors } from "../../src/machines/raft/policy/successors";
 import { simulate } from "../../src/simulation";
 import { DEFAULT_TIMING } from "../checker/conditions";
 import { bootReplaying } from "../checker/environment/slow-apply";
+import { lateFirstCommit } from "../checker/mutants/replays";
+import { playScript } from "../checker/mutants/script";
 import { inspect } from "../support/inspect";
 
 const { electionTimeoutMs } = DEFAULT_TIMING;
@@ -40,3 +42,10 @@ test("waits for its target if both voters are slow", () => {
   for (const { disk } of [target, other]) disk.syncMsMin = 4 * electionTimeoutMs;
   expect(comesToLead(target, 30)).toBe(true);
 });
+
+test.each(["empty", "short"] as const)(
+  "stays after a late first commit if its log is %s",
+  (log) => {
+    expect(() => playScript(lateFirstCommit(log), "1", {})).not.toThrow();
+  },
+);
