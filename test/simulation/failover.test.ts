@@ -4,12 +4,15 @@ import { PeerLinks } from "../../src/actors/links/peer-links";
 import { STABLE_TERMS } from "../checker/check-names";
 import {
   brokenLink,
+  deafFollower,
+  distantFollowers,
   flappingLink,
   killedLeader,
   resetConnections,
 } from "../checker/mutants/failover";
 import { replace } from "../checker/mutants/mutant";
 import { playScript } from "../checker/mutants/script";
+import { slowRivals } from "../checker/mutants/slow-hardware";
 
 const cases = [
   ["a write succeeds within 100 ms after the leader is killed", killedLeader],
@@ -27,6 +30,22 @@ describe.each([
     const setup = { ...script.setup, nodes, streams };
     expect(() => playScript({ ...script, setup }, "failover", {})).not.toThrow();
   });
+});
+
+test.each([3, 5])("a failover between %d sites takes one term", (nodes) => {
+  const setup = { ...distantFollowers.setup, nodes };
+  expect(() => playScript({ ...distantFollowers, setup }, "failover", {})).not.toThrow();
+});
+
+test.each(["1", "2"])("five voters with slow disks and links fail over, seed %s", (seed) => {
+  expect(() => playScript(slowRivals, seed, {})).not.toThrow();
+});
+
+test.each([
+  ["does not delay a local failover", deafFollower(1, 100)],
+  ["delays a failover between sites by at most one timeout", deafFollower(80, 1400)],
+])("a follower with one-way links %s", (_, script) => {
+  expect(() => playScript(script, "failover", {})).not.toThrow();
 });
 
 test("detects a follower that gives up on its leader without reconnecting", () => {

@@ -106,13 +106,17 @@ export function beginPreCampaign(context: RaftContext): RaftUpdate {
   };
 }
 
+/** Whether this node would vote for the sender in a term that it has not reached yet. */
+export const grantsPreVote = (context: RaftContext, { message }: On<"PreVote">): boolean =>
+  message.term > context.currentTerm && wouldElect(context, message);
+
 /**
  * Replies to a PreVote without changing `votedFor` or `currentTerm`. A grant carries the requested
  * term. A denial carries this node's term, so that an outdated sender can catch up.
  */
 export function answerPreVote(context: RaftContext, event: On<"PreVote">): RaftUpdate {
   const { sender, message } = event;
-  const granted = message.term > context.currentTerm && wouldElect(context, message);
+  const granted = grantsPreVote(context, event);
   const term = granted ? message.term : context.currentTerm;
   return {
     effects: [{ type: "send", to: sender.from, message: { type: "PreVoteReply", term, granted } }],

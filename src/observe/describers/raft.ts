@@ -34,7 +34,7 @@ const timers: Readonly<Record<string, string>> = {
   candidate: "after electionTimeout",
 };
 
-function event({ before, cause, from, to }: RaftChange): string {
+function event({ after, before, cause, from, to }: RaftChange): string {
   if (cause === "start") return "started";
   const isAutomatic = cause === "timer" || cause.type.startsWith("disk.");
   if (isAutomatic && from === "leader.serving" && to === "leader.transferring") {
@@ -48,7 +48,7 @@ function event({ before, cause, from, to }: RaftChange): string {
   }
   if (cause.type !== "received") return cause.type;
   // The higher term made this node a follower before the message itself was handled.
-  const isSuperseded = before !== null && cause.message.term > before.currentTerm;
+  const isSuperseded = before !== null && after.currentTerm > before.currentTerm;
   return isSuperseded && to === "follower.awaiting" && from !== to
     ? "term.superseded"
     : cause.message.type;
@@ -185,6 +185,7 @@ function describeMessage(
     const transferNote = message.transfer ? ", to which the leader transfers leadership" : "";
     return because({ kind: "voted", node: from, term: after.currentTerm }, transferNote);
   }
+  if (message.type === "PreVote") return `node ${from} has an earlier turn in this failover`;
   return message.term > before.currentTerm
     ? `node ${from} has the newer term ${message.term}`
     : `${message.type} from node ${from}`;

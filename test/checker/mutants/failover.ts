@@ -1,6 +1,7 @@
 /** Scripts for the election that follows when the leader becomes unreachable. */
 import type { SimulatedNode } from "../../../src/simulation/node/node";
 import { FAILOVER } from "../check-names";
+import { applyConditions } from "../conditions";
 import type { Script, Stage } from "./script";
 import { stableTerms } from "./stable-terms";
 
@@ -56,6 +57,36 @@ export const lateFollower: Script = {
     demandWrite(stage, first, 200);
   },
 };
+
+/** The second turn begins before the pre-vote of the first arrives. One term must suffice. */
+export const distantFollowers: Script = {
+  setup: { timing, streams: true },
+  seedsMax: 2,
+  play(stage) {
+    const { demand, kit } = stage;
+    const { leader } = settle(stage);
+    applyConditions(kit.cluster, { fromMs: 0, roundTripMs: 80, syncMs: 50 });
+    kit.run(1000);
+    const { term } = leader.durableHardState;
+    kit.kill(leader);
+    demand(FAILOVER, () => kit.cluster.leader()?.durableHardState.term === term + 1, 500);
+  },
+};
+
+/** The follower with the first turn sends pre-votes, but receives nothing from the others. */
+export const deafFollower = (roundTripMs: number, boundMs: number): Script => ({
+  setup: { timing, nodes: 5, streams: true },
+  seedsMax: 2,
+  play(stage) {
+    const { demand, kit } = stage;
+    const { followers, leader } = settle(stage);
+    const [deaf] = followers;
+    applyConditions(kit.cluster, { fromMs: 0, roundTripMs });
+    for (const node of kit.others(leader)) if (node !== deaf) kit.cut(node, deaf);
+    kit.kill(leader);
+    demand(FAILOVER, () => kit.cluster.leader() !== null, boundMs);
+  },
+});
 
 /** A follower loses its connections to the leader and cannot reconnect. */
 export const brokenLink: Script = {

@@ -20,6 +20,7 @@ import {
   drawPreVoteTimeout,
 } from "../../../src/machines/raft/policy/election-delay";
 import { membersOf, type NodeId } from "../../../src/model/types";
+import type { SimulatedNode } from "../../../src/simulation/node/node";
 import { inspect } from "../../support/inspect";
 import {
   ELECTED_BY_MAJORITY,
@@ -107,6 +108,22 @@ export const twoCandidates = onSlowHardware({ syncMs: 5000 }, 3, ({ demand, kit 
   kit.until(() => countIn("candidate") === 2);
   demand(PROGRESS, () => hasCommitted(kit), 4 * 5000 + SPARE_MS);
 });
+
+/** A candidate's requests for votes are lost. It times out, and its next pre-vote succeeds. */
+const lostVoteRequests: Script = {
+  seedsMax: 2,
+  play({ demand, kit }) {
+    const isCandidate = (node: SimulatedNode) =>
+      inspect(node)?.raft.roleStatus.state === "candidate";
+    kit.run(SETTLED_MS);
+    kit.kill(kit.leader());
+    kit.until(() => kit.nodes.some(isCandidate));
+    for (const node of kit.nodes.filter(isCandidate)) kit.isolate(node);
+    kit.until(() => !kit.nodes.some(isCandidate));
+    kit.heal();
+    demand(PROGRESS, () => hasCommitted(kit), SPARE_MS);
+  },
+};
 
 /** Two fast rivals often split the first vote. Both need the third voter, which is slow. */
 const slowDecidingVoter = onSlowHardware({ syncMs: 5000 }, 5, ({ demand, kit }) => {
@@ -433,7 +450,7 @@ export const slowHardwareMutants: readonly Mutant[] = [
       hasLateVoteQuorum: ({ context }) =>
         context.election?.lateVotes !== undefined && hasVoteQuorum(context),
     },
-    script: slowRivals,
+    script: lostVoteRequests,
   },
   {
     id: "probe-answered-after-sync",

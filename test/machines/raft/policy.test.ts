@@ -6,7 +6,10 @@ import {
   planTransfer,
   priorityWaitMs,
 } from "../../../src/machines/raft/policy/automatic-transfer";
-import { electionDelay } from "../../../src/machines/raft/policy/election-delay";
+import {
+  electionDelay,
+  yieldsFailoverTurn,
+} from "../../../src/machines/raft/policy/election-delay";
 import { orderSuccessors } from "../../../src/machines/raft/policy/successors";
 import { campaign, elect, MachineDriver } from "../machine-driver";
 import { hardState, logOf } from "./raft-fixtures";
@@ -34,6 +37,21 @@ describe("the election delay, with a timeout of 1 s and a draw of one half", () 
       expect(electionDelay({ ...start().context, ...changes, priority }, wait, 0.5)).toBe(ms);
     }
   });
+});
+
+test.each([
+  ["yields to a lower id", {}, {}, true],
+  ["yields whatever its priority", { priority: 100 }, {}, true],
+  ["does not yield to a higher id", { id: 1 }, {}, false],
+  ["does not yield to a shorter log", {}, { lastLogIndex: 2, lastLogTerm: 2 }, false],
+  ["does not yield to an outdated term", {}, { term: 3 }, false],
+  ["does not yield once its timeouts are normal", { timeoutDivisor: 1 }, {}, false],
+])("a pre-candidate in a failover %s", (_, own, request, yields) => {
+  const initial = start().context;
+  const context = { ...initial, id: 3, timeoutDivisor: 8, ...own };
+  const candidacy = { lastLogIndex: 3, lastLogTerm: 3, voterDisk: initial.diskId };
+  const message = { term: 4, ...candidacy, ...request };
+  expect(yieldsFailoverTurn(context, { sender: { from: 2 }, message })).toBe(yields);
 });
 
 test("a candidate whose own vote never syncs extends its campaign by 24 timeouts at most", () => {

@@ -5,8 +5,9 @@
  */
 import { drawRandom } from "../../random";
 import { mayVote, otherVoters } from "../context";
+import { grantsPreVote } from "../election";
 import { termAt } from "../log-shape";
-import type { RaftContext, RaftUpdate } from "../types";
+import type { On, RaftContext, RaftUpdate } from "../types";
 
 /** What a node waits for. */
 type Wait =
@@ -90,6 +91,14 @@ export const awaitFailoverTurn = (context: RaftContext): RaftUpdate => ({
 export const shortenTimeouts = (): RaftUpdate => ({
   context: { timeoutDivisor: FAILOVER_DIVISOR },
 });
+
+/**
+ * Between sites, a pre-vote outlasts a turn, so two voters would grant each other's and split the
+ * vote. The later one gives up. That ends its shortened timeouts, so it yields only once, even to a
+ * node that receives no replies. A voter that still awaits its turn keeps it.
+ */
+export const yieldsFailoverTurn = (context: RaftContext, event: On<"PreVote">): boolean =>
+  context.timeoutDivisor > 1 && event.sender.from < context.id && grantsPreVote(context, event);
 
 /**
  * Lets the others campaign before a leader that stepped down because nothing committed. It has the
