@@ -36,6 +36,8 @@ export const EXEMPTIONS = {
   corruptResult: "Corrupt memory before it is detected",
   /** Only safety is checked if no quorum of intact nodes remains. */
   noQuorum: "Progress without a quorum",
+  /** Only safety and recovery are checked if every healthy majority needs a voter that is slow. */
+  slowMajority: "Progress on very slow disks and links",
   /** Two nodes that have no current address of each other do not count for the same quorum. */
   unknownAddress: "Votes of damaged or moved nodes",
   /** A liveness check that stores data need not finish if the quota has no space for that data. */

@@ -5,12 +5,13 @@
 import type { SimulatedNode } from "../../../src/simulation/node/node";
 import type { Seeded } from "../../../src/simulation/runtime/seeded";
 import { MAJORITY_SERVES, OUTAGE_ENDS, READINESS } from "../check-names";
-import { exchangeMs, recoveryDelayMs } from "../conditions";
+import { exchangeMs, recoveryDelayMs, scaledMs } from "../conditions";
 import type { Run } from "../run";
 import type { Setup } from "../scenario";
 import { isReady, quorumOf } from "./core";
 import { LastingFaults, LOAD_BYTES } from "./lasting-faults";
 import { catchUpMs, demandService } from "./slow-hardware";
+import { returnToLimits } from "./timing-limits";
 import { RETRY_MS_MAX, Traffic } from "./traffic";
 
 type Nodes = readonly SimulatedNode[];
@@ -18,7 +19,7 @@ type Nodes = readonly SimulatedNode[];
 // The bounds repeat the documented numbers, so that a slower product fails the checks.
 
 /** A stall or a hung disk is noticed after 6 s, by a check that runs every 500 ms. */
-const STALL_MS_MAX = 6000 + 2 * 500;
+const stallMsMax = (run: Run): number => scaledMs(run.scenario.setup, 6000 + 2 * 500);
 /** In election timeouts: the lease and a first timeout take 3, and two split votes 2 and 4. */
 export const ELECTION_TIMEOUTS_MAX = 9;
 /** In election timeouts: a timeout is drawn from [1, 2), and the back-off multiplies it by 8. */
@@ -36,7 +37,7 @@ export const slowMs = (run: Run): number => recoveryDelayMs(run.scenario.setup) 
 export function minorityOutageMsMax(run: Run): number {
   const { setup } = run.scenario;
   const electionMs = ELECTION_TIMEOUTS_MAX * setup.timing.electionTimeoutMs;
-  return STALL_MS_MAX + electionMs + RETRY_MS_MAX + slowMs(run) + exchangeMs(setup, LOAD_BYTES);
+  return stallMsMax(run) + electionMs + RETRY_MS_MAX + slowMs(run) + exchangeMs(setup, LOAD_BYTES);
 }
 
 /**
@@ -92,7 +93,9 @@ function faultyMinority(run: Run, nodes: Nodes, progressMs: number): void {
       if (valueBytes === "mixed") faults.loadMixed(leader);
       else faults.load(leader, valueBytes);
     }
-    checkMajorityServes(run, voters.slice(minority.length), faults, round);
+    const healthy = voters.slice(minority.length);
+    returnToLimits(run, healthy, faults);
+    checkMajorityServes(run, healthy, faults, round);
     demandService(run, nodes, 0, progressMs);
   }
 }
@@ -114,6 +117,7 @@ export function checkOutageEnds(
 /** A minority is down for minutes, and one of the remaining voters is faulty. */
 function longOutage(run: Run, nodes: Nodes, progressMs: number): void {
   const random = run.cluster.random.fork("long outage");
+  returnToLimits(run, nodes);
   demandService(run, nodes, 0, progressMs);
   const faults = new LastingFaults(run, nodes, random);
   const voters = shuffleVoters(run, nodes, random);
@@ -145,7 +149,7 @@ export function checkReadiness(
   const boundMs = minorityOutageMsMax(run);
   for (const victim of hung) hangs.hangDisk(victim);
   traffic.demand({ check: MAJORITY_SERVES, boundMs, faults: hangs.injected });
-  traffic.demand({ check: MAJORITY_SERVES, boundMs, faults: hangs.injected }, STALL_MS_MAX);
+  traffic.demand({ check: MAJORITY_SERVES, boundMs, faults: hangs.injected }, stallMsMax(run));
   if (!nodes.every(isReady)) hangs.end();
   if (!cluster.runUntil(() => nodes.every(isReady), progressMs + slowMs(run))) {
     cluster.violate(READINESS, `not all nodes become ready after ${hangs.injected.join("; ")}`);
@@ -161,12 +165,18 @@ export function checkReadiness(
 /** As many disks hang as the cluster tolerates, so that it cannot spare the stopped node. */
 function readiness(run: Run, nodes: Nodes, progressMs: number): void {
   const random = run.cluster.random.fork("readiness");
+  returnToLimits(run, nodes);
   demandService(run, nodes, 0, progressMs);
   const voters = shuffleVoters(run, nodes, random);
   // The promise covers three or more voters, all of which are ready.
   if (voters.length < Math.max(3, run.configuration.voters.length)) return;
   const { spare } = quorumOf(run, nodes);
   const roles = { hung: voters.slice(0, spare), stopped: random.pick(voters.slice(spare)) };
+  returnToLimits(run, voters.slice(spare));
+  returnToLimits(
+    run,
+    voters.filter((voter) => voter !== roles.stopped),
+  );
   checkReadiness(run, nodes, roles, progressMs);
   demandService(run, nodes, 0, progressMs);
 }

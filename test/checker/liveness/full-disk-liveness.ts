@@ -7,6 +7,7 @@ import { toCommand, type WriteCall } from "../../../src/simulation/cluster/write
 import type { SimulatedNode } from "../../../src/simulation/node/node";
 import { inspect } from "../../support/inspect";
 import { FULL_DISK_LIVENESS } from "../check-names";
+import { scaledMs } from "../conditions";
 import type { Run } from "../run";
 import { isQuotaFull } from "./quota-space";
 
@@ -59,7 +60,7 @@ export function checkSuccessorElected(run: Run, core: readonly SimulatedNode[]):
     const hasRecovered = hasDetected && hasFreeSpace;
     return leader !== null && (leader !== full || hasRecovered) && !isRefused(writeResult);
   };
-  if (!cluster.runUntil(isResolved, SOON_MS)) {
+  if (!cluster.runUntil(isResolved, scaledMs(run.scenario.setup, SOON_MS))) {
     const leader = cluster.leader()?.id ?? "none";
     const result = isRefused(writeResult) ? String(writeResult) : JSON.stringify(writeResult);
     const detail = `the disk of node ${full.id} is full; leader: ${leader}; result of a set`;
