@@ -17,12 +17,6 @@ import type { WorkerSession } from "./worker-session";
 /** Enough for a read and a few writes between distant sites. */
 const TURN_MS = 500;
 
-interface Pending {
-  readonly cancelTurn: () => void;
-  /** From this time on, no peer is waiting for its turn, so an announcement would save nothing. */
-  readonly lastTurnAtMs: number;
-}
-
 /** Hashes an ID, so that workers that die together are recovered by different peers. */
 const taskOf = (worker: string): number =>
   [...worker].reduce((hash, char) => Math.imul(hash ^ char.charCodeAt(0), 0x9e3779b1), 0) >>> 12;
@@ -30,8 +24,8 @@ const taskOf = (worker: string): number =>
 /** The part that one session takes in the recovery. */
 export class Recovery {
   private readonly runtime: ClientRuntime;
-  /** The dead workers that may still have claims. */
-  private readonly pending = new Map<string, Pending>();
+  /** The dead workers that may still have claims, each with the function that cancels its turn. */
+  private readonly pending = new Map<string, () => void>();
   /** Those for which this worker's turn has come. Null stands for a search for unknown ones. */
   private readonly due = new Set<string | null>();
   private isRunning = false;
@@ -42,7 +36,7 @@ export class Recovery {
   ) {
     this.runtime = session.store.client.calls.runtime;
     onAbort(this.runtime, session.signal, () => {
-      for (const { cancelTurn } of this.pending.values()) cancelTurn();
+      for (const cancelTurn of this.pending.values()) cancelTurn();
     });
   }
 
@@ -55,14 +49,12 @@ export class Recovery {
     const { pending, runtime, session } = this;
     if (pending.has(worker) || session.signal.aborted) return;
     const turn = session.turnOf(taskOf(worker));
-    pending.set(worker, {
-      cancelTurn: runtime.after(turn * TURN_MS, () => this.enqueue(worker)),
-      lastTurnAtMs: runtime.nowMs() + session.lastTurn * TURN_MS,
-    });
+    const cancelTurn = runtime.after(turn * TURN_MS, () => this.enqueue(worker));
+    pending.set(worker, cancelTurn);
   }
 
   onRecovered(worker: string): void {
-    this.pending.get(worker)?.cancelTurn();
+    this.pending.get(worker)?.();
     this.pending.delete(worker);
     this.due.delete(worker);
   }
@@ -86,16 +78,17 @@ export class Recovery {
   }
 
   private async recover(worker: string, claims: readonly Claim[]): Promise<void> {
-    const { pending, runner, runtime, session } = this;
-    for (const claim of claims) {
+    const { pending, runner, session } = this;
+    const recoverOne = async (claim: Claim): Promise<void> => {
       const outcome = runner.afterDeath(claim);
       const end = async (bounds: CallOptions) =>
         pending.has(worker) && session.store.recover(claim, outcome.disposition, bounds);
       if (await session.retry(end)) runner.reportEnd(claim, outcome);
-    }
-    const lastTurnAtMs = pending.get(worker)?.lastTurnAtMs ?? Number.NEGATIVE_INFINITY;
-    this.onRecovered(worker);
+    };
+    // One after another, the claims would outlast the turns, and every peer would join in.
+    await Promise.all(claims.map(recoverOne));
     // If the announcement fails, the peer with the next turn makes it.
-    if (runtime.nowMs() < lastTurnAtMs) session.announceRecovery(worker).catch(() => {});
+    if (pending.has(worker) && session.hasPeers) session.announceRecovery(worker).catch(() => {});
+    this.onRecovered(worker);
   }
 }
