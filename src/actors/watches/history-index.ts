@@ -91,6 +91,8 @@ export class HistoryIndex {
     for (const { blocks, size } of this.#levels) {
       const start = position - (position % size);
       if (size > sizeMax || start < changes.first || start + size > changes.end) continue;
+      // With many spans, reading a small block is cheaper than searching it for each.
+      if (spans.length * Math.log2(size) > size) continue;
       if (!blocks.has(start)) blocks.set(start, this.#sort(start, size, meter));
       const order = blocks.get(start);
       if (!order) continue;

@@ -1,5 +1,5 @@
 /** A long catch-up shows that it is alive, and is reported. */
-import { expect, test } from "bun:test";
+import { expect, spyOn, test } from "bun:test";
 import { WATCH_PROGRESS_MS } from "../../../src/model/limits";
 import { one, watching } from "./watching";
 
@@ -27,4 +27,29 @@ test("a watch that stays behind gets heartbeats while there is a leader, and is 
   for (const scan of scans) scan();
   expect(behind.drain()).toEqual(["1 a=1", "2 a=2", "progress 2"]);
   expect(watches.behindCount).toBe(0);
+});
+
+test.each([
+  { nodeMs: 2000, readerMs: 10, count: 1 },
+  { nodeMs: 2000, readerMs: 3000, count: 0 },
+])("waits of $nodeMs ms for the node and $readerMs ms for the reader count $count", (row) => {
+  const { clock, log, watch, watches } = watching();
+  for (let value = 0; value < 20; value++) log.set("a", `${value}`);
+  const { take } = watch([one("a")], { from: 1, room: 1 });
+  for (let round = 0; round < 10; round++) {
+    clock.skip(row.nodeMs);
+    clock.settle();
+    clock.skip(row.readerMs);
+    take(1);
+  }
+  expect(watches.behindCount).toBe(row.count);
+});
+
+test("a watch of many keys reads the history no more than once", () => {
+  const { log, projection, watch } = watching();
+  for (let at = 0; at < 1000; at++) log.set("az"[at % 2], "");
+  const keyAt = spyOn(projection.changes, "keyAt");
+  const spans = Array.from({ length: 128 }, (_, at) => one(`m${at}`));
+  expect(watch(spans, { from: 1 }).drain()).toEqual(["progress 1000"]);
+  expect(keyAt).toHaveBeenCalledTimes(1000);
 });
