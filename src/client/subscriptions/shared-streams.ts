@@ -45,6 +45,8 @@ export class LongRequests {
   private readonly byEndpoint = new Map<string, SharedStreams>();
   /** The signal of the request that uses its own route. That request is over once it aborts. */
   private dedicated: AbortSignal | null = null;
+  /** Whether a lock uses its own route for lack of a stream. Many of them would delay renewals. */
+  private isFallingBack = false;
 
   constructor(private readonly attempts: Attempts) {
     const { runtime } = attempts;
@@ -63,11 +65,15 @@ export class LongRequests {
    * the data of a successful reply is a `Subscription`. The attempt's signal must abort at its end.
    */
   async send(attempt: Attempt, topic: Topic, sendAlone: () => Promise<Reply>): Promise<Reply> {
-    const mustShare = () => topic.avoidsUrl || this.dedicated?.aborted === false;
-    if (topic.prefersSharing || mustShare()) {
+    if (topic.avoidsUrl || topic.prefersSharing || this.dedicated?.aborted === false) {
       const shared = await this.subscribe(attempt, topic);
-      if (!topic.prefersSharing || mustShare()) return shared ?? sendAlone();
-      if (shared !== null && Object(shared.error).code !== "overloaded") return shared;
+      if (shared === null) return sendAlone();
+      const mayFallBack = topic.isLock && !topic.avoidsUrl && !this.isFallingBack;
+      if (!mayFallBack || Object(shared.error).code !== "overloaded") return shared;
+      this.isFallingBack = true;
+      return sendAlone().finally(() => {
+        this.isFallingBack = false;
+      });
     }
     const { signal } = attempt.exchange;
     this.dedicated = signal;
