@@ -94,7 +94,7 @@ function faultyMinority(run: Run, nodes: Nodes, progressMs: number): void {
       else faults.load(leader, valueBytes);
     }
     const healthy = voters.slice(minority.length);
-    returnToLimits(run, healthy, faults);
+    returnToLimits(run, healthy);
     checkMajorityServes(run, healthy, faults, round);
     demandService(run, nodes, 0, progressMs);
   }

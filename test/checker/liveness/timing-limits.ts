@@ -4,7 +4,7 @@
  */
 import { majority } from "../../../src/machines/raft/context";
 import type { SimulatedNode } from "../../../src/simulation/node/node";
-import { applyConditions, exchangeMs, isWithinLimits } from "../conditions";
+import { applyConditions, exchangeMs, isWithinLimits, limitedConditions } from "../conditions";
 import type { Run } from "../run";
 import { quorumOf } from "./core";
 import { Traffic } from "./traffic";
@@ -17,7 +17,7 @@ const SAFETY_EXCHANGES = 20;
 /** Whether slow hardware leaves `healthy` without a majority of the voters within the limits. */
 export function lacksTimelyMajority(run: Run, healthy: Nodes): boolean {
   const { setup } = run.scenario;
-  // The exemption ends the conditions for the rest of the run.
+  // The exemption limits the conditions for the rest of the run.
   if (run.exemptions.used.has("slowMajority")) return false;
   const hasPeers = healthy.length > 1;
   const timely = healthy.filter(({ host }) => isWithinLimits(setup, host, hasPeers));
@@ -28,15 +28,14 @@ export function lacksTimelyMajority(run: Run, healthy: Nodes): boolean {
 
 /**
  * Call this before demanding progress of `healthy`. If none is promised, it sends requests that may
- * fail, ends the `faults`, and makes the hardware fast. The caller then checks the recovery.
+ * fail, and then speeds the hardware up to the limits. The caller then checks the recovery.
  */
-export function returnToLimits(run: Run, healthy: Nodes, faults?: { end(): void }): void {
+export function returnToLimits(run: Run, healthy: Nodes): void {
   if (!run.exemptions.applies("slowMajority", lacksTimelyMajority(run, healthy))) return;
   const { cluster, scenario } = run;
   const traffic = new Traffic(run, healthy);
   cluster.run(SAFETY_EXCHANGES * exchangeMs(scenario.setup));
   traffic.stop();
-  faults?.end();
-  applyConditions(cluster, null);
+  applyConditions(cluster, limitedConditions(scenario.setup));
   cluster.run(exchangeMs(scenario.setup));
 }

@@ -1,5 +1,6 @@
 /** Simulated clients are too few to fill a read round, so here every read counts as a full one. */
 import { expect, test } from "bun:test";
+import { SLOW_ROUNDS } from "../../../src/actors/requests/reads";
 import { drawScenario } from "../../checker/draw-scenario";
 import { Run } from "../../checker/run";
 
@@ -16,6 +17,6 @@ test.each(["1", "2", "3"])(
       },
     });
     run.carryOut();
-    expect(roundsMax).toBeGreaterThanOrEqual(2);
+    expect(roundsMax).toBeWithin(2, SLOW_ROUNDS.inFlightMax + 1);
   },
 );
