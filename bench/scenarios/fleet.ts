@@ -9,7 +9,8 @@ import { readCpuSeconds, readMemoryMiB } from "../peers/usage";
 import type { Metrics } from "../results";
 import { rotated } from "../rounds";
 
-const INSTANCES = 10_000;
+/** On two cores that they share with the fleet, neither product keeps 10,000 leases. */
+const INSTANCES = 3_000;
 const RENEWAL_INTERVAL_MS = TTL_MS / 3;
 /** This many arrive in each renewal interval at most, so that renewals are spread evenly. */
 const ARRIVALS_PER_INTERVAL = 1_700;
