@@ -23,7 +23,7 @@ export function writing(limits: Partial<NodeLimits> = {}) {
   const disk = { refusal: null as RequestError | null };
   const projection = { level: 0 };
   /** What the leader checks before it appends a write. */
-  const checks = { isLevelReady: true, quota: "accept" };
+  const checks = { isLarge: false, isLevelReady: true, quota: "accept" };
   /** How the fake machine handles a proposed batch. */
   let decide: (count: number) => void = () => {};
   const proposals = new Proposals({
@@ -38,7 +38,7 @@ export function writing(limits: Partial<NodeLimits> = {}) {
       },
     },
     projection,
-    isLarge: () => false,
+    isLarge: () => checks.isLarge,
     levels: { prepareForWrites: () => checks.isLevelReady },
     space: {
       decode: (bytes: Uint8Array) => ({ bytes, command: { op: "set", idempotencyKey: null } }),
