@@ -120,14 +120,15 @@ describe("a call times out wherever the response stalls", () => {
   for (const [name, beginning] of Object.entries(stalls)) {
     test(name, async () => {
       await using server = await rawServer((socket) => socket.write(beginning));
-      const client = createClient({ endpoints: [server.endpoint], timeoutMs: realMs(400) });
+      const options = { endpoints: [server.endpoint], timeoutMs: realMs(400) };
       const calls: readonly ClientCall[] = [
         (client) => client.get("a"),
         (client) => client.set("a", 1),
         (client) => client.snapshot(),
         (client) => client.backup(),
       ];
-      const ends = await Promise.allSettled(calls.map((call) => call(client)));
+      // With one client, the set could time out behind the get, without being sent.
+      const ends = await Promise.allSettled(calls.map((call) => call(createClient(options))));
       const stalled = { status: "rejected", reason: { code: "no_answer" } };
       expect(ends).toMatchObject(calls.map(() => stalled));
     });

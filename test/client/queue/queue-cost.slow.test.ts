@@ -24,15 +24,16 @@ test.each([
   ({ concurrency, level, requestsMax, workers }) => {
     using stage = startStage();
     const { add, requests, spawn, until } = stage;
-    add(120);
+    add(216);
     let done = 0;
     for (let count = 0; count < workers; count++) {
       const { queue } = spawn({ intercept: level === 5 ? atLevel5 : undefined });
       void queue.work(() => done++, { concurrency });
     }
-    until(() => done >= 48);
+    // By then, each worker has finished its initial search for the claims of dead workers.
+    until(() => done >= 144);
     requests.length = 0;
-    until(() => done >= 96);
+    until(() => done >= 192);
     expect(requests.length / 48).toBeLessThan(requestsMax);
   },
 );
