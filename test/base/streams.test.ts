@@ -25,6 +25,21 @@ test("the producer is pulled only when the buffer has space", async () => {
   expect([writer.isWritable, counts.pulls]).toEqual([true, 1]);
 });
 
+test("shared bytes are sliced without a copy, and count until reading starts", async () => {
+  const { writer } = writerWith();
+  const shared = Uint8Array.from({ length: 150_000 }, (_, at) => at % 251);
+  writer.writeShared([Uint8Array.of(1), shared]);
+  expect(writer.queuedBytes).toBe(150_001);
+  const reader = writer.body.getReader();
+  await reader.read();
+  expect(writer.queuedBytes).toBe(0);
+  reader.releaseLock();
+  writer.end();
+  const slices = await Array.fromAsync(writer.body);
+  expect(slices.map(({ buffer }) => buffer === shared.buffer)).toEqual([true, true, true]);
+  expect(Buffer.concat(slices).equals(shared)).toBeTrue();
+});
+
 test("ending delivers the buffered and the last bytes, and releases once", async () => {
   const { counts, writer } = writerWith();
   writer.write(Uint8Array.of(1));

@@ -4,7 +4,7 @@
  */
 
 import type { Clock } from "../../../actors/runtime/clock";
-import { concatBytes, utf8Bytes } from "../../../base/bytes";
+import { utf8Bytes } from "../../../base/bytes";
 import { BodyWriter } from "../../../base/streams";
 import type { RequestError } from "../../../model/errors";
 import { SHARED_STREAM_BYTES_MAX, WATCH_STREAM_BYTES_MAX } from "../../../model/limits";
@@ -185,7 +185,7 @@ export class SharedStream {
       bytes,
     ]);
     this.#clearQueue();
-    if (parts.length > 0) this.#writer.write(concatBytes(parts));
+    this.#writer.writeShared(parts);
     if (this.#recipients.size === 0) this.#writer.end();
     else this.#resumeSome();
   }

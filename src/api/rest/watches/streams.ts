@@ -57,7 +57,7 @@ export class WatchStreams {
       watch = await begin((message) => {
         if (writer.isClosed) return false;
         if (message.kind === "end") writer.end(encode(message));
-        else writer.write(encode(message));
+        else writer.writeShared([encode(message)]);
         if (!writer.isWritable) setQueued(BUFFER_COPIES * writer.queuedBytes);
         return writer.isWritable;
       }, sendHeartbeat);
