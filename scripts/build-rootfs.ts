@@ -1,10 +1,11 @@
 /**
  * `npm run build:rootfs [target]` writes `dist/rootfs`, the files of the container image: the
  * binary and this machine's C library. With a target such as `linux-arm64`, it writes only the
- * binary, and the image needs a base that has glibc.
+ * binary, and the image needs a base that has glibc. `--native` selects the native binary.
  */
 import { chmodSync, cpSync, existsSync, mkdirSync, readdirSync, rmSync } from "node:fs";
 import { dirname, join } from "node:path";
+import { readBuildArguments } from "./build-arguments";
 import { runProgram } from "./run-program";
 
 /** glibc before 2.34 loads these at run time to resolve host names. */
@@ -12,7 +13,7 @@ const RESOLVER_LIBRARIES = ["libnss_dns.so.2", "libnss_files.so.2", "libresolv.s
 
 const root = join(import.meta.dir, "..");
 const rootfs = join(root, "dist/rootfs");
-const [target, ...rest] = process.argv.slice(2);
+const [target, ...rest] = readBuildArguments("build:rootfs").targets;
 
 function findLibraries(binary: string): string[] {
   const linked: string[] = runProgram(root, "ldd", binary).match(/\/\S+/g) ?? [];
@@ -33,12 +34,7 @@ if (rest.length > 0 || !(target ?? `${process.platform}-`).startsWith("linux-"))
   process.exit(2);
 }
 const builder = join(import.meta.dir, "build-binary.ts");
-const binary = runProgram(
-  root,
-  process.execPath,
-  builder,
-  ...(target === undefined ? [] : [target]),
-).trim();
+const binary = runProgram(root, process.execPath, builder, ...process.argv.slice(2)).trim();
 rmSync(rootfs, { recursive: true, force: true });
 install(binary, "usr/local/bin/balsa");
 install(join(root, "LICENSE"), "usr/share/doc/balsa/LICENSE");

@@ -95,14 +95,15 @@ async function expectClientWorks(app: string, name: string, api: string): Promis
 }
 
 describe("the release", () => {
-  test("has both packages, the binary and their checksums", async () => {
-    const files = [binary, full, client];
+  test("has both packages, both binaries and their checksums", async () => {
+    const files = [binary, `${binary}-native`, full, client];
     const sums = join(release, "SHA256SUMS");
     const found = readdirSync(release).map((name) => join(release, name));
     expect(found.toSorted()).toEqual([sums, ...files].toSorted());
     const checked = await run(release, "shasum", "--algorithm", "256", "--check", sums);
     expect(checked.match(/: OK$/gm)).toHaveLength(files.length);
     expect(await run(folder, binary, "--version")).toStartWith(VERSION);
+    expect(await run(folder, `${binary}-native`, "--version")).toEndWith(" (native)\n");
   });
 
   test.each([
