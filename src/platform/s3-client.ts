@@ -223,8 +223,10 @@ const ENTITIES: Readonly<Record<string, string>> = {
 
 /** Returns the text of all elements with this name that have no children. */
 export const readElements = (xml: string, name: string): readonly string[] =>
-  Array.from(xml.matchAll(new RegExp(`<${name}>([^<]*)</${name}>`, "g")), ([, text = ""]) =>
-    text.replaceAll(/&(?:#(\d+|x[\da-fA-F]+)|(\w+));/g, (all, point?: string, entity?: string) =>
-      point ? String.fromCodePoint(Number(`0${point}`)) : (ENTITIES[entity ?? ""] ?? all),
-    ),
-  );
+  [...xml.matchAll(/<(\w+)>([^<]*)<\/\1>/g)]
+    .filter(([, tag]) => tag === name)
+    .map(([, , text = ""]) =>
+      text.replaceAll(/&(?:#(\d+|x[\da-fA-F]+)|(\w+));/g, (all, point?: string, entity?: string) =>
+        point ? String.fromCodePoint(Number(`0${point}`)) : (ENTITIES[entity ?? ""] ?? all),
+      ),
+    );

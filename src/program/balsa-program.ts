@@ -15,7 +15,7 @@ import { describeIgnoredSettings, loadEnvFiles } from "./config/env-files";
 import { RECOVER_FLAGS } from "./config/flags";
 import { runNode } from "./node/run-node";
 import { listenForStop } from "./process/stop-signals";
-import { VERSION } from "./process/version";
+import { VERSION, VERSION_LINE } from "./process/version";
 
 /** The conventional exit code after SIGINT. */
 const EXIT_INTERRUPTED = 130;
@@ -44,6 +44,7 @@ export function runBalsa(args: readonly string[], inheritance: Inheritance): Pro
     terminal: processTerminal(process.env, interrupted.signal),
     environment: process.env,
     version: VERSION,
+    versionLine: VERSION_LINE,
     node: {
       serveFlags: FLAGS,
       recoverFlags: RECOVER_FLAGS,

@@ -149,7 +149,11 @@ function targetLocator(agentOptions: object): (url: string) => [Target, string] 
 
 function createTarget(origin: string, agentOptions: object): Target {
   const { hostname, port, protocol } = new URL(origin);
-  const module = globals.process?.getBuiltinModule?.(protocol === "https:" ? "https" : "http");
+  // A native binary contains only the modules that are named by a constant.
+  const module =
+    protocol === "https:"
+      ? globals.process?.getBuiltinModule?.("https")
+      : globals.process?.getBuiltinModule?.("http");
   if (module === undefined) throw new TypeError("this runtime has no node:http");
   return {
     module,

@@ -28,7 +28,9 @@ class NoBackupError extends Error {}
 interface Packing {
   readonly name: string;
   /** Matches the first bytes in hexadecimal. */
-  readonly start: RegExp;
+  readonly hex?: RegExp;
+  /** Matches the same bytes as Latin-1. One of the two patterns must match. */
+  readonly text?: RegExp;
   /** Missing for a packing that Balsa only recognizes. */
   readonly list?: (file: SourceFile) => Promise<readonly Member[]>;
 }
@@ -43,33 +45,28 @@ const compressed =
 const listTar = async (file: SourceFile) => (await import("./tar")).listTar(file);
 const listZip = async (file: SourceFile) => (await import("./zip")).listZip(file);
 
-const hex = (text: string): string => Buffer.from(text).toString("hex");
-const startsWith = (...texts: readonly string[]) => new RegExp(`^(${texts.map(hex).join("|")})`);
-
 /** A tar archive starts with a file's name, which could look like anything, so it comes first. */
 const PACKINGS: readonly Packing[] = [
-  { name: "tar", start: new RegExp(`^.{${2 * 257}}${hex("ustar")}`), list: listTar },
-  { name: "gzip", start: /^1f8b/, list: compressed(createGunzip) },
-  { name: "zlib", start: /^78(01|5e|9c|da)/, list: compressed(createInflate) },
-  { name: "zstd", start: /^(28b52ffd|5.2a4d18)/, list: compressed(createZstdDecompress) },
-  { name: "zip", start: /^504b(0304|0506)/, list: listZip },
-  { name: "xz", start: /^fd377a585a00/ },
-  { name: "bzip2", start: startsWith("BZh") },
-  { name: "lz4", start: /^(04224d18|02214c18)/ },
-  { name: "7z", start: /^377abcaf271c/ },
-  { name: "compress", start: /^1f9d/ },
-  { name: "snappy", start: /^ff060000(734e61507059|53327354774f)/ },
-  { name: "age encryption", start: startsWith("age-encryption.org/", "-----BEGIN AGE") },
-  { name: "OpenSSL encryption", start: startsWith("Salted__") },
-  {
-    name: "PGP encryption",
-    start: new RegExp(`^(8c0d04|84..03|85....03|${hex("-----BEGIN PGP")})`),
-  },
+  { name: "tar", text: /^.{257}ustar/s, list: listTar },
+  { name: "gzip", hex: /^1f8b/, list: compressed(createGunzip) },
+  { name: "zlib", hex: /^78(01|5e|9c|da)/, list: compressed(createInflate) },
+  { name: "zstd", hex: /^(28b52ffd|5.2a4d18)/, list: compressed(createZstdDecompress) },
+  { name: "zip", hex: /^504b(0304|0506)/, list: listZip },
+  { name: "xz", hex: /^fd377a585a00/ },
+  { name: "bzip2", text: /^BZh/ },
+  { name: "lz4", hex: /^(04224d18|02214c18)/ },
+  { name: "7z", hex: /^377abcaf271c/ },
+  { name: "compress", hex: /^1f9d/ },
+  { name: "snappy", hex: /^ff060000(734e61507059|53327354774f)/ },
+  { name: "age encryption", text: /^(age-encryption\.org\/|-----BEGIN AGE)/ },
+  { name: "OpenSSL encryption", text: /^Salted__/ },
+  { name: "PGP encryption", hex: /^(8c0d04|84..03|85....03)/, text: /^-----BEGIN PGP/ },
 ];
 
 function findPacking(start: Uint8Array): Packing | undefined {
-  const text = Buffer.from(start).toString("hex");
-  return PACKINGS.find((packing) => packing.start.test(text));
+  const bytes = Buffer.from(start);
+  const [hex, text] = [bytes.toString("hex"), bytes.toString("latin1")];
+  return PACKINGS.find((packing) => packing.hex?.test(hex) || packing.text?.test(text));
 }
 
 export interface UnpackOptions {

@@ -5,6 +5,7 @@
 import { spawnSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
+import { IS_NATIVE } from "../process/version";
 import type { Environment } from "./flags";
 
 export interface GivenSettings {
@@ -31,10 +32,9 @@ const filesFor = ({ NODE_ENV }: Environment): readonly string[] => [
 export function loadEnvFiles(): void {
   if (!filesFor(process.env).some((name) => /BALSA_/i.test(`${readIfExists(name)}`))) return;
   const inherited = Object.entries(process.env).filter(([name]) => !name.startsWith("BUN_"));
-  const print = "console.write(JSON.stringify(process.env))";
-  const { stdout } = spawnSync(process.execPath, ["--config=/dev/null", "--eval", print], {
-    // BUN_BE_BUN makes the compiled binary act as the plain runtime.
-    env: { ...Object.fromEntries(inherited), BUN_BE_BUN: "1" },
+  const [args, variables] = parserCommand(process.env);
+  const { stdout } = spawnSync(process.execPath, args, {
+    env: { ...Object.fromEntries(inherited), ...variables },
     encoding: "utf8",
     maxBuffer: Number.POSITIVE_INFINITY,
   });
@@ -43,6 +43,18 @@ export function loadEnvFiles(): void {
   for (const [name, value] of Object.entries(JSON.parse(stdout))) {
     if (/^BALSA_/i.test(name)) process.env[name] ??= String(value);
   }
+}
+
+/** Returns the arguments and variables with which this executable loads the files and prints them. */
+function parserCommand({ NODE_ENV }: Environment): [string[], Environment] {
+  const print = "console.write(JSON.stringify(process.env))";
+  // BUN_BE_BUN makes the ordinary binary act as the plain runtime.
+  if (!IS_NATIVE) return [["--config=/dev/null", "--eval", print], { BUN_BE_BUN: "1" }];
+  // The native one cannot do that, so it is given the files that the runtime would choose.
+  const mode = NODE_ENV === "production" || NODE_ENV === "test" ? NODE_ENV : "development";
+  const local = mode === "test" ? [] : [".env.local"];
+  const files = [".env", `.env.${mode}`, ...local, `.env.${mode}.local`];
+  return [["print-environment"], { BUN_OPTIONS: `--env-file=${files.join(",")}` }];
 }
 
 /** Matches the variables that Docker and Kubernetes set for a service named balsa. */

@@ -30,6 +30,7 @@ import type { Config } from "../config/config";
 import { staticFiles } from "../pages/static-files";
 import { describeFatalError } from "../process/exit";
 import { processMetrics } from "../process/process-metrics";
+import { IS_NATIVE } from "../process/version";
 import { AuditLog } from "./audit-log";
 import { listenApi, listenEtcd } from "./client-ports";
 
@@ -97,7 +98,11 @@ export function serveClients(
     throw error;
   }
   let stopLimiting: (() => void) | null = null;
-  logger("info", "serving", { api: server.address, ...(etcd && { etcd: etcd.address }) });
+  logger("info", "serving", {
+    api: server.address,
+    ...(etcd && { etcd: etcd.address }),
+    ...(IS_NATIVE && { build: "native" }),
+  });
   void prepareAccess(config, node.handle, { audit, logger });
   if (config.advertiseApi === null && isWildcard(config.api.host)) {
     logger("warn", "other hosts cannot connect to this API address: set --advertise-api");

@@ -15,6 +15,9 @@ import {
   type StaticFiles,
 } from "../../api/rest/dashboard/assets";
 
+/** Defined only in a binary, whose build removes the code that reads source files. */
+declare const BUILD_COMMIT: string | undefined;
+
 const HASH_LENGTH = 16;
 const LAYOUT_WORKER = "elkjs/lib/elk-worker.min.js";
 
@@ -171,6 +174,7 @@ async function buildPlayground(): Promise<Playground> {
 
 /** Bundles TypeScript and CSS for the browser, and returns other files unchanged. */
 async function compile(path: string, minify = true): Promise<Bytes> {
+  if (typeof BUILD_COMMIT === "string") throw new Error(`the binary does not contain ${path}`);
   if (!/\.(?:tsx?|css)$/.test(path)) return Bun.file(path).bytes();
   const { outputs } = await Bun.build({
     entrypoints: [path],

@@ -5,6 +5,8 @@ import packageJson from "../../../package.json";
 
 /** Defined only in the binary, by `scripts/build-binary.ts`. */
 declare const BUILD_COMMIT: string | undefined;
+/** Defined only in a binary, by `scripts/compile.ts`. */
+declare const BUILD_IS_NATIVE: boolean | undefined;
 
 /** Where `scripts/build.ts` records the commit for the npm package, which has no repository. */
 export const COMMIT_FILE = "dist/commit";
@@ -55,3 +57,9 @@ export const COMMIT: string =
 
 /** A semantic version with the commit as build metadata, such as `0.4.0+5d41402abc`. */
 export const VERSION: string = `${packageJson.version}+${COMMIT}`;
+
+/** Whether this is the native binary, which was compiled to machine code at build time. */
+export const IS_NATIVE: boolean = typeof BUILD_IS_NATIVE === "boolean" && BUILD_IS_NATIVE;
+
+/** What `--version` prints. */
+export const VERSION_LINE: string = IS_NATIVE ? `${VERSION} (native)` : VERSION;

@@ -75,6 +75,7 @@ export class TestCli {
         },
         environment,
         version: "1.2.3",
+        versionLine: "1.2.3",
         node: {
           serveFlags: [{ name: "id", meaning: "the id", fallback: "" }],
           recoverFlags: [{ name: "yes", meaning: "do it", fallback: null }],
