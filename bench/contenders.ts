@@ -1,24 +1,19 @@
-/** The clusters that a scenario compares: Balsa and etcd, or two commits of Balsa. */
+/** The clusters that a scenario compares: both kinds of Balsa and etcd, or two commits. */
+import { join } from "node:path";
 import type { Lab, System } from "./lab";
 import type { ClientProgram } from "./load/client-program";
 import type { ClientChoice } from "./load/protocol";
-import { balsaCluster } from "./peers/balsa";
+import { balsaCluster, type ClusterOptions } from "./peers/balsa";
 import type { Cluster } from "./peers/cluster";
 import { etcdCluster } from "./peers/etcd";
-import type { SystemName } from "./results";
+import type { ContenderName } from "./results";
 import { projectRoot } from "./revision";
 
 export interface Contender {
-  readonly name: SystemName;
-  readonly create: (folder: string, nodes: number) => Cluster;
+  readonly name: ContenderName;
+  readonly create: (folder: string, options?: ClusterOptions) => Cluster;
   /** `isBatched` selects a client that batches concurrent calls, as Balsa's always does. */
   readonly client: (urls: readonly string[], isBatched: boolean) => ClientChoice;
-}
-
-/** A checkout of Balsa. */
-export interface Commit extends Contender {
-  readonly name: "balsa" | "base" | "control";
-  readonly root: string;
 }
 
 /** A running contender, with a client program that is connected to it. */
@@ -27,18 +22,24 @@ export interface RunningContender extends System {
   readonly program: ClientProgram<"callers-program">;
 }
 
-const balsaAt = (name: Commit["name"], root: string): Commit => ({
+/** The client comes from the checkout in `root`, and by default the server does too. */
+const balsaAt = (
+  name: ContenderName,
+  root: string,
+  executable = join(root, "src/balsa.sh"),
+): Contender => ({
   name,
-  root,
-  create: (folder, nodes) => balsaCluster(folder, { nodes, root }),
+  create: (folder, options) => balsaCluster(executable, folder, options),
   client: (urls) => ({ library: "balsa", root, urls }),
 });
 
-export const BALSA_AND_ETCD: readonly Contender[] = [
+/** This tree from source, its native binary, and etcd. */
+export const balsaAndEtcd = (nativeBinary: string): readonly Contender[] => [
   balsaAt("balsa", projectRoot),
+  balsaAt("native", projectRoot, nativeBinary),
   {
     name: "etcd",
-    create: etcdCluster,
+    create: (folder, options) => etcdCluster(folder, options?.nodes, options?.listenPort),
     client: (urls, isBatched) => ({ library: isBatched ? "etcd3, gathered" : "etcd3", urls }),
   },
 ];
@@ -47,7 +48,7 @@ export const BALSA_AND_ETCD: readonly Contender[] = [
  * This tree and the checkout in `baseRoot`, each with its own client and server. A second copy of
  * the base shows how much identical systems differ.
  */
-export const commitsAgainst = (baseRoot: string): readonly Commit[] => [
+export const commitsAgainst = (baseRoot: string): readonly Contender[] => [
   balsaAt("balsa", projectRoot),
   balsaAt("base", baseRoot),
   balsaAt("control", baseRoot),
@@ -58,7 +59,7 @@ export async function startContender(
   { client, create, name }: Contender,
   { isBatched = false, nodes = 3 } = {},
 ): Promise<RunningContender> {
-  const peer = await lab.start((folder) => create(folder, nodes));
+  const peer = await lab.start((folder) => create(folder, { nodes }));
   const urls = (await peer.withLeaderAt(lab.pass)).map(({ url }) => url);
   return { name, peer, program: lab.startProgram("callers-program", client(urls, isBatched)) };
 }

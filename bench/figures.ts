@@ -1,9 +1,9 @@
 /** The published tables, as data. */
 import type { MetricName, SystemName } from "./results";
 
-/** The system in each column of a row. */
+/** The system in each column of a row. `Balsa` runs from source. */
 export type Columns = { readonly Balsa: SystemName } & Readonly<
-  Partial<Record<"etcd" | "Redis" | "base", SystemName>>
+  Partial<Record<"native" | "etcd" | "Redis" | "base", SystemName>>
 >;
 
 export interface Row {
@@ -41,11 +41,16 @@ const TITLES: Readonly<Record<MetricName, string>> = {
   reachMs: "time until all are current",
 };
 
-const ON_ETCD: Columns = { Balsa: "balsa", etcd: "etcd" };
-const ON_REDIS: Columns = { Balsa: "balsa", Redis: "redis" };
+const OWN_CLIENT: Columns = { Balsa: "balsa", native: "native" };
+const ON_ETCD: Columns = { ...OWN_CLIENT, etcd: "etcd" };
+const ON_REDIS: Columns = { ...OWN_CLIENT, Redis: "redis" };
 const USUAL: Columns = { ...ON_ETCD, Redis: "redis" };
-const ETCD3: Columns = { Balsa: "etcd3 on balsa", etcd: "etcd" };
-const GATHERED: Columns = { Balsa: "gathered on balsa", etcd: "gathered on etcd" };
+const ETCD3: Columns = { Balsa: "etcd3 on balsa", native: "etcd3 on native", etcd: "etcd" };
+const GATHERED: Columns = {
+  Balsa: "gathered on balsa",
+  native: "gathered on native",
+  etcd: "gathered on etcd",
+};
 
 const rows = (
   loads: readonly string[],
@@ -120,7 +125,7 @@ export const TABLES: readonly Table[] = [
     title: "The default experience: each product's usual client",
     rows: [
       ...usualRows(USUAL),
-      ...rows(CONCURRENT, ["perSecond"], { ...GATHERED, Balsa: "balsa" }, ", etcd batched by hand"),
+      ...rows(CONCURRENT, ["perSecond"], { ...GATHERED, ...OWN_CLIENT }, ", etcd batched by hand"),
       ...rows(
         SINGLE,
         ["perSecond"],

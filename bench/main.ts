@@ -4,7 +4,7 @@
  */
 import { existsSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { BALSA_AND_ETCD, type Commit, type Contender, commitsAgainst } from "./contenders";
+import { balsaAndEtcd, type Contender, commitsAgainst } from "./contenders";
 import { REVISION_ROWS } from "./figures";
 import { type BenchFlags, readFlags, USAGE } from "./flags";
 import { Lab } from "./lab";
@@ -13,7 +13,13 @@ import { findFileSystemType, findVersion, machineFacts } from "./machine-facts";
 import { formatResults, publish } from "./pages";
 import { checkDisk, checkPrograms, type Program } from "./preflight";
 import { findObstacle, type Results, type ScenarioName, serializeResults } from "./results";
-import { buildPackage, installPackages, projectRoot, withRevision } from "./revision";
+import {
+  buildNativeBinary,
+  buildPackage,
+  installPackages,
+  projectRoot,
+  withRevision,
+} from "./revision";
 import { measureCalls, measureCallsAgainst } from "./scenarios/calls";
 import { measureCloud } from "./scenarios/cloud";
 import { measureFailover } from "./scenarios/failover";
@@ -26,21 +32,19 @@ import { measureQueue, measureQueueAgainst } from "./scenarios/queue";
 import { measureQuiet } from "./scenarios/quiet";
 import { formatTable } from "./tables";
 
-type Measure = (lab: Lab) => Promise<void>;
+type Measure = (lab: Lab, contenders: readonly Contender[]) => Promise<void>;
 
 interface Scenario {
   readonly measure: Measure;
   readonly needs: readonly Program[];
   /** Present if the scenario can compare commits of Balsa. */
-  readonly against?: (lab: Lab, commits: readonly Commit[]) => Promise<void>;
+  readonly against?: Measure;
 }
 
-const comparing = (
-  against: (lab: Lab, contenders: readonly Contender[]) => Promise<void>,
-): Scenario => ({
-  measure: (lab) => against(lab, BALSA_AND_ETCD),
+const comparing = (measure: Measure): Scenario => ({
+  measure,
+  against: measure,
   needs: ["node", "etcd"],
-  against,
 });
 
 const SCENARIOS: Record<ScenarioName, Scenario> = {
@@ -57,7 +61,10 @@ const SCENARIOS: Record<ScenarioName, Scenario> = {
   quiet: comparing(measureQuiet),
   million: comparing(measureMillionKeys),
   history: comparing(measureFullHistory),
-  fleet: { measure: (lab) => measureFleet(lab, flags.instances), needs: ["etcd"] },
+  fleet: {
+    measure: (lab, contenders) => measureFleet(lab, contenders, flags.instances),
+    needs: ["etcd"],
+  },
 };
 
 function exitWithError(reason: string): never {
@@ -77,6 +84,7 @@ function readFlagsOrExit(): BenchFlags {
 async function runPasses(
   { isQuick, jsonFile, passes, scenarios }: BenchFlags,
   measures: ReadonlyMap<string, Measure>,
+  contenders: readonly Contender[],
 ): Promise<Results> {
   const facts = machineFacts();
   let results: Results = { facts, isQuick, passes: 0, scenarios, failures: [], samples: [] };
@@ -91,7 +99,7 @@ async function runPasses(
         `── ${name}, pass ${pass + 1} of ${passes}, at ${process.uptime().toFixed()} s`,
       );
       await using lab = new Lab(pass, isQuick, console.error);
-      await measure(lab).catch((error) => lab.fail(`${name}: ${Bun.inspect(error)}`));
+      await measure(lab, contenders).catch((error) => lab.fail(`${name}: ${Bun.inspect(error)}`));
       const failures = [...results.failures, ...lab.failures];
       results = { ...results, failures, samples: [...results.samples, ...lab.samples] };
     }
@@ -104,7 +112,7 @@ async function runPasses(
 
 async function compareWithPeers(flags: BenchFlags): Promise<Results> {
   const measures = new Map(flags.scenarios.map((name) => [name, SCENARIOS[name].measure]));
-  const results = await runPasses(flags, measures);
+  const results = await runPasses(flags, measures, balsaAndEtcd(buildNativeBinary()));
   console.log(formatResults(results));
   const obstacle = flags.jsonFile === null ? findObstacle(results) : `it is in ${flags.jsonFile}`;
   if (obstacle === null) await publish(results);
@@ -113,17 +121,14 @@ async function compareWithPeers(flags: BenchFlags): Promise<Results> {
 }
 
 function compareWithRevision(flags: BenchFlags, revision: string): Promise<Results> {
-  const comparisons = flags.scenarios.map((name) => {
+  const measures = flags.scenarios.map((name) => {
     const compare = SCENARIOS[name].against ?? exitWithError(`${name} cannot run with --against`);
-    return { name, compare };
+    return [name, compare] as const;
   });
   return withRevision(revision, async (root) => {
     installPackages(root);
     buildPackage(root);
-    const measures = comparisons.map(
-      ({ compare, name }) => [name, (lab: Lab) => compare(lab, commitsAgainst(root))] as const,
-    );
-    const results = await runPasses(flags, new Map(measures));
+    const results = await runPasses(flags, new Map(measures), commitsAgainst(root));
     console.log(`${formatTable(results.samples, REVISION_ROWS)}\n\nThe base is ${revision}.`);
     return results;
   });

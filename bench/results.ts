@@ -15,21 +15,18 @@ export const SCENARIO_NAMES = [
 export type ScenarioName = (typeof SCENARIO_NAMES)[number];
 
 /**
- * A product, together with the client that calls it. A product's plain name stands for its usual
- * client. `base` is the other commit of `--against`, and `control` is a second copy of it.
+ * `balsa` runs this tree from source, and `native` is its native binary. `base` is the other commit
+ * of `--against`, and `control` is a second copy of it.
  */
+export type ContenderName = "balsa" | "native" | "etcd" | "base" | "control";
+
+/** A server, together with the client that calls it. A plain name stands for its usual client. */
 export type SystemName =
-  | "balsa"
-  | "etcd"
+  | ContenderName
   | "redis"
-  | "etcd3 on balsa"
-  | "gathered on balsa"
-  | "gathered on base"
-  | "gathered on control"
-  | "gathered on etcd"
-  | "etcd at its leader"
-  | "base"
-  | "control";
+  | `etcd3 on ${ContenderName}`
+  | `gathered on ${ContenderName}`
+  | "etcd at its leader";
 
 /** The unit of each metric. CPU times are per operation, and percentages are of one core. */
 export const UNITS = {

@@ -46,6 +46,10 @@ export function installPackages(folder: string): void {
   } else run(["npm", "ci", "--no-audit", "--no-fund"], folder);
 }
 
+/** Builds this tree's native binary, and returns its path. */
+export const buildNativeBinary = (): string =>
+  run([process.execPath, "scripts/build-binary.ts", "--native"]);
+
 /** Builds a checkout's package, which contains the client as users get it. */
 export function buildPackage(folder: string): void {
   run(["npm", "run", "build"], folder);

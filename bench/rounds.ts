@@ -4,6 +4,12 @@
 export const rotated = <Item>(items: readonly Item[], by: number): readonly Item[] =>
   items.map((_, at) => items[(at + by) % items.length] as Item);
 
+/** Like `rotated`, but every other cycle runs backward, so that items change their predecessor. */
+export function rotatedBothWays<Item>(items: readonly Item[], by: number): readonly Item[] {
+  const isBackward = Math.floor(by / items.length) % 2 === 1;
+  return rotated(isBackward ? items.toReversed() : items, by);
+}
+
 /** One load on one system. */
 export interface Cell<Load, System> {
   readonly load: Load;

@@ -4,6 +4,7 @@ import { type Sample, UNITS } from "./results";
 import { median } from "./statistics";
 
 type Column = keyof Columns;
+const KINDS: readonly Column[] = ["Balsa", "native"];
 const PEERS: readonly Column[] = ["etcd", "Redis", "base"];
 
 /** Balsa's figure divided by a peer's: the median round, the lowest and the highest. */
@@ -25,9 +26,14 @@ function valuesOf(samples: readonly Sample[], row: Row, column: Column): Map<str
 }
 
 /** Divides within each round, which cancels out changes in the machine's speed. */
-export function pairedRatio(samples: readonly Sample[], row: Row, peer: Column): Ratio | null {
+export function pairedRatio(
+  samples: readonly Sample[],
+  row: Row,
+  kind: Column,
+  peer: Column,
+): Ratio | null {
   const theirs = valuesOf(samples, row, peer);
-  const ratios = [...valuesOf(samples, row, "Balsa")].flatMap(([round, ours]) => {
+  const ratios = [...valuesOf(samples, row, kind)].flatMap(([round, ours]) => {
     const value = theirs.get(round);
     return value === undefined ? [] : ours / value;
   });
@@ -57,40 +63,46 @@ function markdownTable(heads: readonly string[], rows: readonly (readonly string
   return Array.from({ length: rows.length + 2 }, (_, line) => formatLine(line)).join("\n");
 }
 
-const HEADS = ["", "Balsa", ...PEERS, ...PEERS.map((peer) => `Balsa ÷ ${peer}`)];
-
 function formatMedian(samples: readonly Sample[], row: Row, column: Column): string {
   const values = [...valuesOf(samples, row, column).values()];
   return values.length === 0 ? "" : formatValue(median(values)) + UNITS[row.metric];
 }
 
-/** Returns the cells of each row that has been measured. */
-function formatRows(samples: readonly Sample[], rows: readonly Row[]): readonly string[][] {
-  return rows
-    .filter((row) => valuesOf(samples, row, "Balsa").size > 0)
-    .map((row) => {
-      const medians = (["Balsa", ...PEERS] as const).map((column) =>
-        formatMedian(samples, row, column),
-      );
-      const ratios = PEERS.map((peer) => pairedRatio(samples, row, peer));
-      return [row.label, ...medians, ...ratios.map((ratio) => (ratio ? formatRatio(ratio) : ""))];
-    });
+/** Returns the cells of each row that has been measured on Balsa and on `peer`. */
+function formatRows(
+  samples: readonly Sample[],
+  rows: readonly Row[],
+  peer: Column,
+): readonly string[][] {
+  return rows.flatMap((row) => {
+    const ratios = KINDS.map((kind) => pairedRatio(samples, row, kind, peer));
+    if (ratios.every((ratio) => ratio === null)) return [];
+    const medians = [...KINDS, peer].map((column) => formatMedian(samples, row, column));
+    return [[row.label, ...medians, ...ratios.map((ratio) => (ratio ? formatRatio(ratio) : ""))]];
+  });
+}
+
+/** Gives each peer that has cells its own table, because one table for all would be too wide. */
+function formatByPeer(cellsOf: (peer: Column) => readonly string[][]): string {
+  return PEERS.flatMap((peer) => {
+    const heads = ["", ...KINDS, peer, ...KINDS.map((kind) => `${kind} ÷ ${peer}`)];
+    const cells = cellsOf(peer);
+    return cells.length === 0 ? [] : markdownTable(heads, cells);
+  }).join("\n\n");
 }
 
 /** Returns an empty string if none of the rows has been measured. */
-export function formatTable(samples: readonly Sample[], rows: readonly Row[]): string {
-  const cells = formatRows(samples, rows);
-  return cells.length === 0 ? "" : markdownTable(HEADS, cells);
-}
+export const formatTable = (samples: readonly Sample[], rows: readonly Row[]): string =>
+  formatByPeer((peer) => formatRows(samples, rows, peer));
 
-/** One table with the headlines of all tables. */
-export function formatHeadlines(samples: readonly Sample[]): string {
-  const cells = TABLES.flatMap((table) => {
-    const rows = formatRows(samples, headlineRows(table));
-    return rows.length === 0 ? [] : [[`**${table.title}**`], ...rows];
-  });
-  return markdownTable(HEADS, cells);
-}
+/** Formats the headlines of all tables. */
+export const formatHeadlines = (samples: readonly Sample[]): string =>
+  formatByPeer((peer) =>
+    TABLES.flatMap((table) => {
+      const rows = formatRows(samples, headlineRows(table), peer);
+      return rows.length === 0 ? [] : [[`**${table.title}**`], ...rows];
+    }),
+  );
 
 const invert = ({ high, low, median }: Ratio): Ratio => ({
   median: 1 / median,
@@ -99,23 +111,26 @@ const invert = ({ high, low, median }: Ratio): Ratio => ({
 });
 
 /** Names a winner only if it won every round. */
-const describeSpeed = ({ high, low }: Ratio, peer: Column): string =>
-  `${low > 1 ? "**faster** than" : high < 1 ? "**slower** than" : "about as fast as"} ${peer}`;
+const formatSpeed = (speed: Ratio): string =>
+  `${speed.low > 1 ? "**faster**" : speed.high < 1 ? "**slower**" : "similar"}, ${formatRatio(speed)}`;
 
 /** Formats rates and times in one direction: above 1, Balsa is faster. */
 export function formatSummary(samples: readonly Sample[], rows: readonly Row[]): string {
   const formatRow = (row: Row, peer: Column): readonly string[][] => {
-    const ratio = pairedRatio(samples, row, peer);
-    if (ratio === null) return [];
+    const ratios = KINDS.map((kind) => pairedRatio(samples, row, kind, peer));
+    if (ratios.every((ratio) => ratio === null)) return [];
     const isRate = row.metric === "perSecond";
-    const speed = isRate ? ratio : invert(ratio);
-    const medians = (["Balsa", peer] as const).map(
-      (column) => formatMedian(samples, row, column) + (isRate ? "/s" : ""),
+    const speeds = ratios.map((ratio) =>
+      ratio ? formatSpeed(isRate ? ratio : invert(ratio)) : "",
     );
-    return [[row.label, describeSpeed(speed, peer), formatRatio(speed), ...medians]];
+    const medians = [...KINDS, peer]
+      .map((column) => formatMedian(samples, row, column))
+      .map((text) => (isRate && text !== "" ? `${text}/s` : text));
+    return [[row.label, peer, ...speeds, ...medians]];
   };
   const cells = rows.flatMap((row) => PEERS.flatMap((peer) => formatRow(row, peer)));
-  return markdownTable(["", "Balsa is", "relative speed", "Balsa", "the other"], cells);
+  const speeds = ["Balsa from source is", "native Balsa is"];
+  return markdownTable(["", "against", ...speeds, "from source", "native", "the other"], cells);
 }
 
 /** Checks whether each headline ratio, as printed, is within its spread in `second`. */
@@ -124,20 +139,24 @@ export function compareRuns(
   second: readonly Sample[],
 ): { readonly table: string; readonly agrees: boolean } {
   const printed = (factor: number): number => Number(roundFactor(factor));
-  const compareRow = (row: Row, peer: Column): readonly string[][] => {
-    const [first, next] = [published, second].map((samples) => pairedRatio(samples, row, peer));
+  const compareRow = (row: Row, kind: Column, peer: Column): readonly string[][] => {
+    const [first, next] = [published, second].map((samples) =>
+      pairedRatio(samples, row, kind, peer),
+    );
     if (!first) return [];
     const factor = next ? printed(next.median) : Number.NaN;
     const isWithin = printed(first.low) <= factor && factor <= printed(first.high);
     const ratios = [formatRatio(first), next ? formatRatio(next) : "not measured"];
-    return [[row.label, peer, ...ratios, isWithin ? "yes" : "NO"]];
+    return [[row.label, `${kind} ÷ ${peer}`, ...ratios, isWithin ? "yes" : "NO"]];
   };
   const cells = TABLES.filter(({ headlines }) => headlines.length > 0).flatMap((table) => [
     [`**${table.title}**`],
-    ...headlineRows(table).flatMap((row) => PEERS.flatMap((peer) => compareRow(row, peer))),
+    ...headlineRows(table).flatMap((row) =>
+      PEERS.flatMap((peer) => KINDS.flatMap((kind) => compareRow(row, kind, peer))),
+    ),
   ]);
   return {
-    table: markdownTable(["", "Balsa ÷", "published", "second run", "within the spread"], cells),
+    table: markdownTable(["", "ratio", "published", "second run", "within the spread"], cells),
     agrees: cells.every((row) => row.at(-1) !== "NO"),
   };
 }

@@ -1,15 +1,12 @@
 /** A Balsa cluster, started by `balsa serve` with default settings. */
 import { join } from "node:path";
 import { freePort } from "../../test/cluster/harness/ports";
-import { projectRoot } from "../revision";
 import { Cluster, fetchJson, type LeadershipView, type NodeConfig } from "./cluster";
 import type { ListenPort } from "./hardware";
 
-export interface BalsaOptions {
+export interface ClusterOptions {
   readonly nodes?: number;
   readonly hasEtcdApi?: boolean;
-  /** The checkout to run, if it is not this one. */
-  readonly root?: string;
   readonly listenPort?: ListenPort;
 }
 
@@ -29,14 +26,18 @@ const write = (url: string, signal: AbortSignal): Promise<unknown> =>
 const read = (url: string, signal: AbortSignal): Promise<unknown> =>
   fetchJson(`${url}/get/probe`, undefined, signal);
 
-export function balsaCluster(folder: string, options: BalsaOptions = {}): Cluster {
-  const { nodes: length = 3, hasEtcdApi = false, root = projectRoot } = options;
+export function balsaCluster(
+  executable: string,
+  folder: string,
+  options: ClusterOptions = {},
+): Cluster {
+  const { nodes: length = 3, hasEtcdApi = false } = options;
   const members = Array.from({ length }, (_, at) => ({ id: at + 1, port: freePort() }));
   const founders = members.map(({ id, port }) => `${id}=127.0.0.1:${port}`).join(",");
   const nodes = members.map(({ id, port }): NodeConfig => {
     const [api, etcd] = [`127.0.0.1:${freePort()}`, `127.0.0.1:${freePort()}`];
     const command = [
-      ...[join(root, "src/balsa.sh"), "serve", "--id", `${id}`, "--cluster", founders],
+      ...[executable, "serve", "--id", `${id}`, "--cluster", founders],
       ...["--api", api, "--data", join(folder, `${id}`)],
       ...(hasEtcdApi ? ["--etcd", etcd] : []),
       ...(options.listenPort ? ["--peer", `127.0.0.1:${options.listenPort(port)}`] : []),

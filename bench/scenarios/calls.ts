@@ -1,16 +1,13 @@
 /** Sets and gets through client libraries. Three tables share these clusters and their warm-up. */
-import type { Commit } from "../contenders";
+import type { Contender } from "../contenders";
 import type { Lab, System } from "../lab";
 import type { Calls, ClosedLoop, OpenLoop } from "../load/callers";
 import type { ClientProgram } from "../load/client-program";
 import type { ClientChoice } from "../load/protocol";
 import { VALUE_BYTES } from "../load/values";
-import { balsaCluster } from "../peers/balsa";
-import { etcdCluster } from "../peers/etcd";
 import type { Peer } from "../peers/peer";
 import { Redis } from "../peers/redis";
 import type { SystemName } from "../results";
-import { projectRoot } from "../revision";
 
 interface Caller extends System {
   readonly program: ClientProgram<"callers-program">;
@@ -25,10 +22,12 @@ const SETS: Calls = { call: "set", keys: 10_000, valueBytes: VALUE_BYTES };
 const GETS: Calls = { ...SETS, call: "get" };
 const LARGE_SETS: Calls = { call: "set", keys: 1_000, valueBytes: 10 * 1024 };
 
-const USUAL: readonly SystemName[] = ["balsa", "base", "control", "etcd", "redis"];
-const UNBATCHED: readonly SystemName[] = [...USUAL, "etcd3 on balsa"];
+const USUAL: readonly SystemName[] = ["balsa", "native", "base", "control", "etcd", "redis"];
+const ETCD3_ON_BALSA: readonly SystemName[] = ["etcd3 on balsa", "etcd3 on native"];
+const UNBATCHED: readonly SystemName[] = [...USUAL, ...ETCD3_ON_BALSA];
 const GATHERED: readonly SystemName[] = [
   "gathered on balsa",
+  "gathered on native",
   "gathered on base",
   "gathered on control",
   "gathered on etcd",
@@ -52,7 +51,7 @@ const LARGE_VALUES: readonly CallLoad[] = [
     ...LARGE_SETS,
     name: "sets of 10 KiB, 64 callers",
     callers: 64,
-    systems: ["etcd", "etcd3 on balsa"],
+    systems: ["etcd", ...ETCD3_ON_BALSA],
   },
 ];
 
@@ -70,7 +69,7 @@ const PHASES = [
 const WARM_UP_REQUESTS = 2_000;
 const WARM_UP_CALLERS = 16;
 /** The clients that send a request for each call. The others batch or pipeline concurrent calls. */
-const ETCD3: readonly SystemName[] = ["etcd", "etcd at its leader", "etcd3 on balsa"];
+const ETCD3: readonly SystemName[] = ["etcd", "etcd at its leader", ...ETCD3_ON_BALSA];
 
 /** Also creates the keys. */
 async function warmUp(lab: Lab, callers: readonly Caller[]): Promise<void> {
@@ -117,39 +116,50 @@ async function compare(lab: Lab, callers: readonly Caller[]): Promise<void> {
   }
 }
 
-export async function measureCalls(lab: Lab): Promise<void> {
-  const balsa = await lab.start((folder) => balsaCluster(folder, { hasEtcdApi: true }));
-  const etcd = await lab.start(etcdCluster);
-  const redis = await lab.start((folder) => new Redis(folder));
+/** Starts a cluster, with its usual client and with `etcd3` batched by hand. */
+async function startCluster(lab: Lab, { client, create, name }: Contender) {
+  const peer = await lab.start((folder) => create(folder, { hasEtcdApi: true }));
   // The leader's position in a client's list can matter, so each pass uses a different one.
-  const nodes = await balsa.withLeaderAt(lab.pass);
-  const urls = nodes.map(({ url }) => url);
-  const onBalsa = nodes.map(({ etcdUrl }) => etcdUrl);
-  const onEtcd = (await etcd.withLeaderAt(lab.pass)).map(({ url }) => url);
-  const onEtcdLeader = (await etcd.withLeaderAt(0)).slice(0, 1).map(({ url }) => url);
+  const nodes = await peer.withLeaderAt(lab.pass);
+  const [urls, etcdUrls] = [nodes.map(({ url }) => url), nodes.map(({ etcdUrl }) => etcdUrl)];
   const callers = [
-    startCaller(lab, "balsa", balsa, { library: "balsa", root: projectRoot, urls }),
-    startCaller(lab, "gathered on etcd", etcd, { library: "etcd3, gathered", urls: onEtcd }),
-    startCaller(lab, "gathered on balsa", balsa, { library: "etcd3, gathered", urls: onBalsa }),
-    startCaller(lab, "etcd", etcd, { library: "etcd3", urls: onEtcd }),
-    startCaller(lab, "etcd at its leader", etcd, { library: "etcd3", urls: onEtcdLeader }),
-    startCaller(lab, "etcd3 on balsa", balsa, { library: "etcd3", urls: onBalsa }),
-    startCaller(lab, "redis", redis, { library: "redis", urls: [redis.url] }),
+    startCaller(lab, name, peer, client(urls, false)),
+    startCaller(lab, `gathered on ${name}`, peer, { library: "etcd3, gathered", urls: etcdUrls }),
   ];
-  await compare(lab, callers);
+  return { peer, etcdUrls, callers };
 }
 
-/** Compares commits of Balsa, each with its own client and with `etcd3` batched by hand. */
-export async function measureCallsAgainst(lab: Lab, commits: readonly Commit[]): Promise<void> {
-  const callers: Caller[] = [];
-  for (const { name, root } of commits) {
-    const peer = await lab.start((folder) => balsaCluster(folder, { hasEtcdApi: true, root }));
-    const nodes = await peer.withLeaderAt(lab.pass);
-    const [urls, etcdUrls] = [nodes.map(({ url }) => url), nodes.map(({ etcdUrl }) => etcdUrl)];
-    callers.push(
-      startCaller(lab, name, peer, { library: "balsa", root, urls }),
-      startCaller(lab, `gathered on ${name}`, peer, { library: "etcd3, gathered", urls: etcdUrls }),
-    );
+/** Systems that use the same client library take their turns next to each other. */
+const TURNS: readonly SystemName[] = [
+  "balsa",
+  "native",
+  "gathered on balsa",
+  "gathered on etcd",
+  "gathered on native",
+  "etcd3 on native",
+  "etcd",
+  "etcd at its leader",
+  "etcd3 on balsa",
+  "redis",
+];
+
+export async function measureCalls(lab: Lab, contenders: readonly Contender[]): Promise<void> {
+  const all: Caller[] = [];
+  for (const contender of contenders) {
+    const { callers, etcdUrls, peer } = await startCluster(lab, contender);
+    const isEtcd = contender.name === "etcd";
+    const name: SystemName = isEtcd ? "etcd at its leader" : `etcd3 on ${contender.name}`;
+    const urls = isEtcd ? [(await peer.leadership()).leader.url] : etcdUrls;
+    all.push(...callers, startCaller(lab, name, peer, { library: "etcd3", urls }));
   }
-  await compare(lab, callers);
+  const redis = await lab.start((folder) => new Redis(folder));
+  all.push(startCaller(lab, "redis", redis, { library: "redis", urls: [redis.url] }));
+  all.sort((left, right) => TURNS.indexOf(left.name) - TURNS.indexOf(right.name));
+  await compare(lab, all);
+}
+
+export async function measureCallsAgainst(lab: Lab, commits: readonly Contender[]): Promise<void> {
+  const all: Caller[] = [];
+  for (const commit of commits) all.push(...(await startCluster(lab, commit)).callers);
+  await compare(lab, all);
 }

@@ -1,10 +1,9 @@
 /** Latency on the hardware of rented servers: slow disks, a stalled disk, and distant sites. */
 import { createClient } from "../../src/client";
 import { eventually } from "../../test/cluster/harness/deadline";
+import type { Contender } from "../contenders";
 import type { Lab } from "../lab";
-import { balsaCluster } from "../peers/balsa";
 import { type Cluster, fetchJson } from "../peers/cluster";
-import { etcdCluster } from "../peers/etcd";
 import { behindProxies, type ListenPort, SlowDiskCluster } from "../peers/hardware";
 import { orderOfRound } from "../rounds";
 import { quantile } from "../statistics";
@@ -36,7 +35,7 @@ type Call = (url: string) => Promise<number>;
 type Latencies = Record<string, readonly number[]>;
 
 interface CloudSystem {
-  readonly name: "balsa" | "etcd";
+  readonly name: Contender["name"];
   readonly cluster: SlowDiskCluster;
   readonly calls: Readonly<Record<"gets" | "sets" | "locks", Call>>;
 }
@@ -66,27 +65,24 @@ const etcdLock: Call = timed(async (url, signal) => {
   await fetchJson(`${url}/v3/lock/lock`, { name: btoa(crypto.randomUUID()), lease: ID }, signal);
 });
 
-/** Starts both products, and warms up every call on every node while syncs are still free. */
-async function startSystems(lab: Lab, listenPort: ListenPort): Promise<readonly CloudSystem[]> {
-  const start = async (
-    name: CloudSystem["name"],
-    create: (folder: string) => Cluster,
-    locks: Call,
-  ): Promise<CloudSystem> => {
-    const cluster = await lab.start((folder) => new SlowDiskCluster(create(folder), folder));
-    const [gets, sets] = [timed(cluster.product.read), timed(cluster.product.write)];
-    for (const { url } of cluster.nodes) {
-      const length = lab.isQuick ? 1 : WARM_UP_CALLS;
-      await Promise.all(Array.from({ length }, () => sets(url).then(() => gets(url))));
-      for (let lock = 0; lock < SITE_CALLS; lock++) await locks(url);
-    }
-    cluster.setSyncMs(USUAL_SYNC_MS);
-    return { name, cluster, calls: { gets, sets, locks } };
-  };
-  return [
-    await start("balsa", (folder) => balsaCluster(folder, { listenPort }), balsaLock()),
-    await start("etcd", (folder) => etcdCluster(folder, 3, listenPort), etcdLock),
-  ];
+/** Starts a cluster, and warms up every call on every node while syncs are still free. */
+async function startSystem(
+  lab: Lab,
+  { create, name }: Contender,
+  listenPort: ListenPort,
+): Promise<CloudSystem> {
+  const cluster = await lab.start(
+    (folder) => new SlowDiskCluster(create(folder, { listenPort }), folder),
+  );
+  const locks = name === "etcd" ? etcdLock : balsaLock();
+  const [gets, sets] = [timed(cluster.product.read), timed(cluster.product.write)];
+  for (const { url } of cluster.nodes) {
+    const length = lab.isQuick ? 1 : WARM_UP_CALLS;
+    await Promise.all(Array.from({ length }, () => sets(url).then(() => gets(url))));
+    for (let lock = 0; lock < SITE_CALLS; lock++) await locks(url);
+  }
+  cluster.setSyncMs(USUAL_SYNC_MS);
+  return { name, cluster, calls: { gets, sets, locks } };
 }
 
 /** Calls each node equally often, at random times within `ms`. Returns the latencies. */
@@ -104,6 +100,9 @@ async function withoutElection(
   cluster: Cluster,
   work: () => Promise<Latencies>,
 ): Promise<Latencies> {
+  // An election that the previous stall caused must be over.
+  await cluster.waitUntilWritable();
+  await Bun.sleep(REST_MS);
   const term = await cluster.term();
   const latencies = await work();
   if ((await cluster.term()) > term) throw new Error(`${cluster.product.name} had an election`);
@@ -148,11 +147,13 @@ function atSite(lab: Lab, { calls, cluster }: CloudSystem, site: string): Promis
 
 async function compare<Load>(
   lab: Lab,
+  contenders: readonly Contender[],
   listenPort: ListenPort,
   loads: readonly Load[],
   run: (lab: Lab, system: CloudSystem, load: Load) => Promise<Latencies>,
 ): Promise<void> {
-  const systems = await startSystems(lab, listenPort);
+  const systems: CloudSystem[] = [];
+  for (const contender of contenders) systems.push(await startSystem(lab, contender, listenPort));
   for (let round = 0; round < lab.rounds; round++) {
     for (const { load, system } of orderOfRound(lab.pass + round, loads, () => systems)) {
       const latencies = await lab.undisturbed(() => run(lab, system, load));
@@ -166,7 +167,7 @@ async function compare<Load>(
 }
 
 /** Measures the disks with direct links, and then the sites on new clusters. */
-export async function measureCloud(lab: Lab): Promise<void> {
-  await compare(lab, (port) => port, DISK_LOADS, onDisks);
-  await compare(lab, behindProxies(ROUND_TRIP_MS, lab.resources), SITES, atSite);
+export async function measureCloud(lab: Lab, contenders: readonly Contender[]): Promise<void> {
+  await compare(lab, contenders, (port) => port, DISK_LOADS, onDisks);
+  await compare(lab, contenders, behindProxies(ROUND_TRIP_MS, lab.resources), SITES, atSite);
 }

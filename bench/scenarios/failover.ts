@@ -1,9 +1,9 @@
 /** Time from the leader's failure to the next successful write. */
+import type { Contender } from "../contenders";
 import type { Lab } from "../lab";
-import { balsaCluster } from "../peers/balsa";
 import { type Cluster, type ClusterNode, PROBE_TIMEOUT_MS } from "../peers/cluster";
 import type { Daemon } from "../peers/daemon";
-import { etcdCluster } from "../peers/etcd";
+import type { SystemName } from "../results";
 import { orderOfRound } from "../rounds";
 
 interface Fault {
@@ -66,11 +66,10 @@ async function failOver(cluster: Cluster, { repair, signal }: Fault): Promise<nu
   return failoverMs;
 }
 
-export async function measureFailover(lab: Lab): Promise<void> {
-  const systems = [
-    { name: "balsa", cluster: await lab.start(balsaCluster) },
-    { name: "etcd", cluster: await lab.start(etcdCluster) },
-  ] as const;
+export async function measureFailover(lab: Lab, contenders: readonly Contender[]): Promise<void> {
+  const systems: { name: SystemName; cluster: Cluster }[] = [];
+  for (const { create, name } of contenders)
+    systems.push({ name, cluster: await lab.start(create) });
   for (let round = 0; round < lab.rounds; round++) {
     for (const { load, system } of orderOfRound(round, FAULTS, () => systems)) {
       const failoverMs = await lab.undisturbed(() => failOver(system.cluster, load));

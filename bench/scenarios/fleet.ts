@@ -1,10 +1,10 @@
 /** Thousands of service instances, each with its own connections, a lease and two watches. */
+
+import type { Contender } from "../contenders";
 import { Fleet } from "../fleet/fleet";
 import { TTL_MS, wallMs } from "../fleet/instance";
 import type { Lab } from "../lab";
-import { balsaCluster } from "../peers/balsa";
 import { type Cluster, fetchJson } from "../peers/cluster";
-import { etcdCluster } from "../peers/etcd";
 import { readCpuSeconds, readMemoryMiB } from "../peers/usage";
 import type { Metrics } from "../results";
 import { rotated } from "../rounds";
@@ -21,10 +21,10 @@ const GAP_WRITERS = 100;
 const WAIT_MS = 60_000;
 const QUICK_SHARE = 0.02;
 
-const PRODUCTS = [
-  { name: "balsa", driver: "http", create: balsaCluster, setPath: "/set", encode: String },
-  { name: "etcd", driver: "etcd", create: etcdCluster, setPath: "/v3/kv/put", encode: btoa },
-] as const;
+const BALSA_API = { driver: "http", setPath: "/set", encode: String } as const;
+const ETCD_API = { driver: "etcd", setPath: "/v3/kv/put", encode: btoa } as const;
+
+type Reading = readonly [load: string, round: number, metrics: Metrics];
 
 interface Run {
   readonly lab: Lab;
@@ -33,7 +33,7 @@ interface Run {
   /** Scales durations and writes down in a quick run. */
   readonly share: number;
   set(key: string, value: string): Promise<unknown>;
-  record(load: string, round: number, metrics: Metrics): void;
+  record(...reading: Reading): void;
 }
 
 /** Returns the CPU seconds per second and the resident memory of all nodes together. */
@@ -92,15 +92,16 @@ async function measurePhases(run: Run): Promise<number> {
   return (await fleet.waitUntilServed(WAIT_MS)).leasesLost;
 }
 
-async function measureProduct(
+/** Records nothing, because it is repeated on a new cluster if the machine stalls. */
+async function measureContender(
   lab: Lab,
-  product: (typeof PRODUCTS)[number],
+  { create, name }: Contender,
   instances: number | null,
-): Promise<void> {
-  const { create, driver, encode, name, setPath } = product;
+): Promise<{ readings: readonly Reading[]; leasesLost: number; elections: number }> {
+  const { driver, encode, setPath } = name === "etcd" ? ETCD_API : BALSA_API;
   const share = lab.isQuick ? QUICK_SHARE : 1;
   const count = instances ?? INSTANCES * share;
-  const cluster = await lab.start((folder) => create(folder));
+  const cluster = await lab.start(create);
   const { leader, term } = await cluster.leadership();
   const set: Run["set"] = (key, value) =>
     fetchJson(
@@ -116,21 +117,32 @@ async function measureProduct(
       arrivalMs: Math.ceil(count / ARRIVALS_PER_INTERVAL) * RENEWAL_INTERVAL_MS,
       set,
     });
-    const record: Run["record"] = (load, round, metrics) => lab.record(load, name, round, metrics);
+    const readings: Reading[] = [];
+    const record: Run["record"] = (...reading) => readings.push(reading);
     const leasesLost = await measurePhases({ lab, cluster, fleet, share, set, record });
-    if (leasesLost > 0) lab.fail(`fleet, ${name}: ${leasesLost} leases lost`);
-    const elections = (await cluster.term()) - term;
-    if (elections > 0) lab.fail(`fleet, ${name}: ${elections} elections`);
+    return { readings, leasesLost, elections: (await cluster.term()) - term };
   } finally {
     await cluster.stop();
   }
 }
 
-/** The products run one after the other, because a fleet at rest needs much of the machine. */
-export async function measureFleet(lab: Lab, instances: number | null): Promise<void> {
-  for (const product of rotated(PRODUCTS, lab.pass)) {
-    await measureProduct(lab, product, instances).catch((error) =>
-      lab.fail(`fleet, ${product.name}: ${error}`),
-    );
+/** The contenders run one after the other, because a fleet at rest needs much of the machine. */
+export async function measureFleet(
+  lab: Lab,
+  contenders: readonly Contender[],
+  instances: number | null,
+): Promise<void> {
+  for (const contender of rotated(contenders, lab.pass)) {
+    const { name } = contender;
+    try {
+      const { elections, leasesLost, readings } = await lab.undisturbed(() =>
+        measureContender(lab, contender, instances),
+      );
+      for (const [load, round, metrics] of readings) lab.record(load, name, round, metrics);
+      if (leasesLost > 0) lab.fail(`fleet, ${name}: ${leasesLost} leases lost`);
+      if (elections > 0) lab.fail(`fleet, ${name}: ${elections} elections`);
+    } catch (error) {
+      lab.fail(`fleet, ${name}: ${error}`);
+    }
   }
 }

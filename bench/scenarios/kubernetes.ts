@@ -1,11 +1,8 @@
 /** The latency of kube-apiserver on each store. */
 import { Kubernetes } from "../../test/cluster/etcd/kubernetes";
+import type { Contender } from "../contenders";
 import type { Lab, System } from "../lab";
 import { driveCreates } from "../load/kubernetes";
-import { balsaCluster } from "../peers/balsa";
-import type { Cluster } from "../peers/cluster";
-import { etcdCluster } from "../peers/etcd";
-import type { SystemName } from "../results";
 
 interface ControlPlane extends System {
   readonly kubernetes: Kubernetes;
@@ -16,7 +13,8 @@ const LOADS = [
   { name: "ConfigMaps, 1 client", clients: 1 },
 ];
 
-async function startApi(lab: Lab, name: SystemName, peer: Cluster): Promise<ControlPlane> {
+async function startApi(lab: Lab, { create, name }: Contender): Promise<ControlPlane> {
+  const peer = await lab.start((folder) => create(folder, { hasEtcdApi: true }));
   const nodes = await peer.withLeaderAt(lab.pass);
   const kubernetes = new Kubernetes(nodes.map(({ etcdUrl }) => etcdUrl));
   process.once("exit", kubernetes.kill);
@@ -28,10 +26,9 @@ async function startApi(lab: Lab, name: SystemName, peer: Cluster): Promise<Cont
   return { name, peer, kubernetes };
 }
 
-export async function measureKubernetes(lab: Lab): Promise<void> {
-  const balsa = await lab.start((folder) => balsaCluster(folder, { hasEtcdApi: true }));
-  const etcd = await lab.start(etcdCluster);
-  const systems = await Promise.all([startApi(lab, "balsa", balsa), startApi(lab, "etcd", etcd)]);
+export async function measureKubernetes(lab: Lab, contenders: readonly Contender[]): Promise<void> {
+  const systems: ControlPlane[] = [];
+  for (const contender of contenders) systems.push(await startApi(lab, contender));
   await lab.compare({
     loads: LOADS,
     systemsOf: () => systems,

@@ -1,13 +1,10 @@
 /** Resident memory of each node, at rest and under sustained writes. Nodes count as rounds. */
+import type { Contender } from "../contenders";
 import type { Lab, System } from "../lab";
 import type { ClosedLoop } from "../load/callers";
 import type { ClientChoice } from "../load/protocol";
-import { balsaCluster } from "../peers/balsa";
-import type { ClusterNode } from "../peers/cluster";
-import { etcdCluster } from "../peers/etcd";
 import { Redis } from "../peers/redis";
 import { readMemoryMiB } from "../peers/usage";
-import { projectRoot } from "../revision";
 import { mean } from "../statistics";
 
 interface Writer extends System {
@@ -16,6 +13,7 @@ interface Writer extends System {
   readonly pids: readonly number[];
 }
 
+const NODES = 3;
 const REST_MS = 5_000;
 const SETS: ClosedLoop = { call: "set", keys: 5_000, valueBytes: 4 * 1024, callers: 64 };
 /** These values alone fill Balsa's default history of 256 MiB. */
@@ -46,38 +44,23 @@ async function measureWrites(lab: Lab, writer: Writer, share: number): Promise<v
   }
 }
 
-export async function measureMemory(lab: Lab): Promise<void> {
+export async function measureMemory(lab: Lab, contenders: readonly Contender[]): Promise<void> {
   const share = lab.isQuick ? QUICK_SHARE : 1;
-  const balsa = await lab.start(balsaCluster);
-  const etcd = await lab.start(etcdCluster);
+  const writers: Writer[] = [];
+  for (const { client, create, name } of contenders) {
+    const peer = await lab.start((folder) => create(folder, { nodes: NODES }));
+    const urls = (await peer.withLeaderAt(lab.pass)).map(({ url }) => url);
+    const pids = (await peer.withLeaderAt(0)).map(({ daemon }) => daemon.pid);
+    writers.push({ name, peer, choice: client(urls, true), pids });
+  }
   const redis = await lab.start((folder) => new Redis(folder));
-  const urlsOf = (nodes: readonly ClusterNode[]): string[] => nodes.map(({ url }) => url);
-  const pidsOf = (nodes: readonly ClusterNode[]): number[] => nodes.map(({ daemon }) => daemon.pid);
-  const writers: readonly Writer[] = [
-    {
-      name: "balsa",
-      peer: balsa,
-      choice: {
-        library: "balsa",
-        root: projectRoot,
-        urls: urlsOf(await balsa.withLeaderAt(lab.pass)),
-      },
-      pids: pidsOf(await balsa.withLeaderAt(0)),
-    },
-    {
-      name: "etcd",
-      peer: etcd,
-      choice: { library: "etcd3, gathered", urls: urlsOf(await etcd.withLeaderAt(lab.pass)) },
-      pids: pidsOf(await etcd.withLeaderAt(0)),
-    },
-    {
-      name: "redis",
-      peer: redis,
-      choice: { library: "redis", urls: [redis.url] },
-      // Its only process is compared with each of Balsa's nodes.
-      pids: balsa.nodes.flatMap(() => redis.pids),
-    },
-  ];
+  writers.push({
+    name: "redis",
+    peer: redis,
+    choice: { library: "redis", urls: [redis.url] },
+    // Its only process is compared with each of Balsa's nodes.
+    pids: Array.from({ length: NODES }, () => redis.pids).flat(),
+  });
   await Bun.sleep(REST_MS * share);
   for (const { name, pids } of writers) {
     for (const [round, pid] of pids.entries()) {

@@ -1,10 +1,8 @@
 /** Balsa's job queue on one node, beside BullMQ on one Redis. */
-import type { Commit } from "../contenders";
+import type { Contender } from "../contenders";
 import type { Lab, System } from "../lab";
 import type { ClientProgram } from "../load/client-program";
-import { balsaCluster } from "../peers/balsa";
 import { Redis } from "../peers/redis";
-import { projectRoot } from "../revision";
 
 interface QueueSystem extends System {
   readonly program: ClientProgram<"queue-program">;
@@ -17,30 +15,26 @@ const LOADS = [
   { name: "16 workers of concurrency 1", workers: 16, concurrency: 1, jobsPerSecond: 2_000 },
 ];
 
-async function startBalsa(
-  lab: Lab,
-  { name, root }: Pick<Commit, "name" | "root">,
-): Promise<QueueSystem> {
-  const peer = await lab.start((folder) => balsaCluster(folder, { nodes: 1, root }));
-  const urls = peer.nodes.map(({ url }) => url);
-  return {
-    name,
-    peer,
-    program: lab.startProgram("queue-program", { library: "balsa", root, urls }),
-  };
+async function startBalsa(lab: Lab, contenders: readonly Contender[]): Promise<QueueSystem[]> {
+  const systems: QueueSystem[] = [];
+  // etcd has no job queue.
+  for (const { client, create, name } of contenders.filter(({ name }) => name !== "etcd")) {
+    const peer = await lab.start((folder) => create(folder, { nodes: 1 }));
+    const urls = peer.nodes.map(({ url }) => url);
+    systems.push({ name, peer, program: lab.startProgram("queue-program", client(urls, false)) });
+  }
+  return systems;
 }
 
-export async function measureQueue(lab: Lab): Promise<void> {
-  const balsa = await startBalsa(lab, { name: "balsa", root: projectRoot });
+export async function measureQueue(lab: Lab, contenders: readonly Contender[]): Promise<void> {
+  const balsa = await startBalsa(lab, contenders);
   const peer = await lab.start((folder) => new Redis(folder));
   const program = lab.startProgram("queue-program", { library: "redis", urls: [peer.url] });
-  await compare(lab, [balsa, { name: "redis", peer, program }]);
+  await compare(lab, [...balsa, { name: "redis", peer, program }]);
 }
 
-export async function measureQueueAgainst(lab: Lab, commits: readonly Commit[]): Promise<void> {
-  const systems: QueueSystem[] = [];
-  for (const commit of commits) systems.push(await startBalsa(lab, commit));
-  await compare(lab, systems);
+export async function measureQueueAgainst(lab: Lab, commits: readonly Contender[]): Promise<void> {
+  await compare(lab, await startBalsa(lab, commits));
 }
 
 function compare(lab: Lab, systems: readonly QueueSystem[]): Promise<void> {

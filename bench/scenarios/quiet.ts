@@ -5,7 +5,7 @@ import type { Calls } from "../load/callers";
 import { VALUE_BYTES } from "../load/values";
 import { readCpuSeconds } from "../peers/usage";
 import { PASSES } from "../results";
-import { rotated } from "../rounds";
+import { rotated, rotatedBothWays } from "../rounds";
 import { quantile } from "../statistics";
 
 const SETS: Calls = { call: "set", keys: 10_000, valueBytes: VALUE_BYTES };
@@ -58,7 +58,9 @@ async function measureCalls(
       systems.map((system) => ({ call, system, latenciesMs: [] as number[] })),
     );
     for (let turn = 0; turn < CALLS_PER_ROUND * share; turn++) {
-      for (const { call, latenciesMs, system } of cells.flatMap((row) => rotated(row, turn))) {
+      // etcd syncs again up to 100 ms after a set, which must not always delay the same system.
+      const order = cells.flatMap((row) => rotatedBothWays(row, turn));
+      for (const { call, latenciesMs, system } of order) {
         await Bun.sleep(CALL_INTERVAL_MS / systems.length);
         const running = system.program.run({ ...SETS, call, keys: 1, callers: 1, count: 1 });
         const { perSecond = 0 } = (await lab.complete(age, system, running)).metrics;

@@ -5,7 +5,7 @@ import { findFileSystemType, parseVersion } from "../../bench/machine-facts";
 import { withoutTuning } from "../../bench/peers/daemon";
 import { checkDisk, checkPrograms } from "../../bench/preflight";
 import { SCENARIO_NAMES } from "../../bench/results";
-import { orderOfRound } from "../../bench/rounds";
+import { orderOfRound, rotatedBothWays } from "../../bench/rounds";
 import { requires } from "../support/requirements";
 
 const isLinux = requires(process.platform === "linux", "not Linux");
@@ -69,6 +69,11 @@ test("the systems of a load run back to back, in changing order", () => {
     orderOfRound(round, [1, 64], () => ["a", "b"]).map(({ load, system }) => load + system);
   expect(order(0)).toEqual(["1a", "1b", "64b", "64a"]);
   expect(order(1)).toEqual(["1b", "1a", "64a", "64b"]);
+});
+
+test("three systems take every order within six turns", () => {
+  const orders = [0, 1, 2, 3, 4, 5].map((turn) => rotatedBothWays([..."abc"], turn).join(""));
+  expect(orders.toSorted()).toEqual(["abc", "acb", "bac", "bca", "cab", "cba"]);
 });
 
 test("extracts a version number from a line of text", () => {

@@ -22,11 +22,21 @@ test("the published results fill every cell of their scenarios' tables", () => {
   for (const table of TABLES) expect(headlineRows(table)).toHaveLength(table.headlines.length);
   const missing = SCENARIO_NAMES.filter((name) => !published.scenarios.includes(name));
   const tables = TABLES.filter(({ id }) => !missing.some((name) => name === id));
+  // A run has the native binary in all cells or in none.
+  const hasNative = published.samples.some(({ system }) => system === "native");
   const cells = [...tables.flatMap(({ rows }) => rows), ...SUMMARY_ROWS].flatMap(
     ({ columns, load, metric }) =>
-      Object.values(columns).map((system) => `${load}/${system}/${metric}`),
+      Object.entries(columns)
+        .filter(([column]) => hasNative || column !== "native")
+        .map(([, system]) => `${load}/${system}/${metric}`),
   );
   expect(cells.filter((cell) => !measured.includes(cell))).toEqual([]);
+});
+
+test("every row has both kinds of Balsa, with the same client", () => {
+  for (const { columns } of [...TABLES.flatMap(({ rows }) => rows), ...SUMMARY_ROWS]) {
+    expect<unknown>(columns.native).toBe(columns.Balsa.replace("balsa", "native"));
+  }
 });
 
 test("results survive serialization", () => {

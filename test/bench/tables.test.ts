@@ -5,7 +5,7 @@ import type { Sample, SystemName } from "../../bench/results";
 import { compareRuns, formatSummary, formatTable } from "../../bench/tables";
 
 const load = "sets, 1 caller";
-const columns = { Balsa: "balsa", etcd: "etcd" } as const;
+const columns = { Balsa: "balsa", native: "native", etcd: "etcd", Redis: "redis" } as const;
 const row: Row = { label: "sets", load, metric: "perSecond", columns };
 
 const rates = (system: SystemName, values: readonly number[]): Sample[] =>
@@ -34,18 +34,48 @@ test("the summary has one direction, and names a winner only if it won every rou
   };
   const twice = run(2, 4, 1.25);
   expect(cells(twice, "perSecond")).toEqual([
-    "**faster** than etcd",
-    "2.00× (1.25–4.00)",
+    "etcd",
+    "**faster**, 2.00× (1.25–4.00)",
     "4,000/s",
     "1,000/s",
   ]);
   expect(cells(twice, "p50Ms")).toEqual([
-    "**slower** than etcd",
-    "0.50× (0.25–0.80)",
+    "etcd",
+    "**slower**, 0.50× (0.25–0.80)",
     "4,000 ms",
     "1,000 ms",
   ]);
-  expect(cells(run(2, 4, 0.9), "perSecond")[0]).toBe("about as fast as etcd");
+  expect(cells(run(2, 4, 0.9), "perSecond")[1]).toStartWith("similar");
+});
+
+const bothKinds = (native: number): Sample[] => [
+  ...rates("balsa", [100]),
+  ...rates("native", [native]),
+  ...rates("etcd", [200]),
+];
+
+test("shows both kinds of Balsa, in one table for each peer", () => {
+  expect(formatTable([...bothKinds(400), ...rates("redis", [500])], [row]).split("\n")).toEqual([
+    "|      | Balsa | native | etcd | Balsa ÷ etcd | native ÷ etcd |",
+    "| ---- | ----: | -----: | ---: | -----------: | ------------: |",
+    "| sets |   100 |    400 |  200 |        0.50× |         2.00× |",
+    "",
+    "|      | Balsa | native | Redis | Balsa ÷ Redis | native ÷ Redis |",
+    "| ---- | ----: | -----: | ----: | ------------: | -------------: |",
+    "| sets |   100 |    400 |   500 |         0.20× |          0.80× |",
+  ]);
+});
+
+test("the summary names the kind of each figure", () => {
+  expect(formatSummary(bothKinds(400), [row]).split("\n").toSpliced(1, 1)).toEqual([
+    "|      | against | Balsa from source is |   native Balsa is | from source | native | the other |",
+    "| sets |    etcd |    **slower**, 0.50× | **faster**, 2.00× |       100/s |  400/s |     200/s |",
+  ]);
+});
+
+test("a second run must confirm the native binary too", () => {
+  expect(compareRuns(bothKinds(400), bothKinds(400)).agrees).toBe(true);
+  expect(compareRuns(bothKinds(400), bothKinds(300)).agrees).toBe(false);
 });
 
 test("leaves out rows that were not measured", () => {
