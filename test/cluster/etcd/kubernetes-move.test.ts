@@ -10,7 +10,7 @@ import { projectRoot } from "../../architecture/source";
 import { hasPrograms } from "../../support/requirements";
 import { EVENT_MS_MAX } from "../../support/timeouts";
 import { eventually } from "../harness/deadline";
-import { cleanEnvironment } from "../harness/node-process";
+import { balsaCommand, cleanEnvironment } from "../harness/node-process";
 import { freePort } from "../harness/ports";
 import { Kubernetes } from "./kubernetes";
 import { Etcd } from "./programs";
@@ -109,7 +109,7 @@ class Operator {
       })
       .split(/ +/)
       .map((word) => (word === '""' ? "" : word));
-    const balsa = [process.execPath, join(projectRoot, "src/balsa.ts")];
+    const balsa = balsaCommand();
     return [...(program === "balsa" ? balsa : [program]), ...words];
   }
 }

@@ -7,6 +7,8 @@ import { EVENT_MS_MAX } from "../../support/timeouts";
 import { type Cluster, withCluster } from "../harness/cluster";
 import { balsa, environmentOf, spawnBalsa } from "../harness/command";
 import { eventually } from "../harness/deadline";
+import { EXECUTABLE } from "../harness/executable";
+import { cleanEnvironment } from "../harness/node-process";
 import { freePort } from "../harness/ports";
 
 const run = (cluster: Cluster, ...args: string[]) => balsa(cluster.nodes, args);
@@ -65,9 +67,8 @@ test("a closed pipe and Ctrl-C are not reported as failures", () =>
   withCluster({ size: 1 }, async (cluster) => {
     const long = new Uint8Array(500_000).fill(0x78);
     for (const key of ["a", "b", "c"]) await balsa(cluster.nodes, ["set", key, "-"], long);
-    const bun = process.execPath;
     const piped = Bun.spawn(
-      ["bash", "-c", `${bun} src/balsa.ts list | head -c 1; echo; echo "\${PIPESTATUS[0]}"`],
+      ["bash", "-c", `${EXECUTABLE} list | head -c 1; echo; echo "\${PIPESTATUS[0]}"`],
       { cwd: projectRoot, env: environmentOf(cluster.nodes), stdout: "pipe", stderr: "pipe" },
     );
     expect(await new Response(piped.stdout).text()).toBe("K\n0\n");
@@ -84,10 +85,12 @@ test("a closed pipe and Ctrl-C are not reported as failures", () =>
   }));
 
 test("the CLI reports a failure if its output cannot be written", async () => {
-  const full = Bun.spawn(
-    ["bash", "-c", `${process.execPath} src/balsa.ts --version > /dev/full; echo $?`],
-    { cwd: projectRoot, stdout: "pipe", stderr: "pipe" },
-  );
+  const full = Bun.spawn(["bash", "-c", `${EXECUTABLE} --version > /dev/full; echo $?`], {
+    cwd: projectRoot,
+    env: cleanEnvironment(),
+    stdout: "pipe",
+    stderr: "pipe",
+  });
   expect(await new Response(full.stdout).text()).toBe("1\n");
   expect(await new Response(full.stderr).text()).toMatch(/^balsa: cannot write .*no space left/);
 });

@@ -8,6 +8,7 @@ import { join } from "node:path";
 import { projectRoot } from "../../architecture/source";
 import { runProgram } from "../../support/run-program";
 import { NamedNodes } from "../harness/named-nodes";
+import { balsaCommand } from "../harness/node-process";
 
 const namedTest = (title: string, play: (nodes: NamedNodes) => Promise<void>) =>
   test(title, () => NamedNodes.run(play), 200_000);
@@ -64,7 +65,7 @@ namedTest("recovery accepts a directory that is marked as rolled back", async (n
   await nodes.client("c").get("key");
   await nodes.stop("abc");
   writeFileSync(join(data, "rolled-back.balsa"), "");
-  const recover = [process.execPath, "src/balsa.ts", "recover", "--data", data, "--yes"];
+  const recover = [...balsaCommand(), "recover", "--data", data, "--yes"];
   await runProgram(recover, { cwd: projectRoot });
   nodes.start("c", "abc");
   await nodes.ready("c");

@@ -8,6 +8,7 @@ import { runProgram } from "../../support/run-program";
 import { EVENT_MS_MAX } from "../../support/timeouts";
 import { eventually } from "../harness/deadline";
 import { NamedNodes } from "../harness/named-nodes";
+import { balsaCommand } from "../harness/node-process";
 
 const PAGE = readFileSync(join(projectRoot, "docs/operations/recovery.md"), "utf8");
 
@@ -19,7 +20,7 @@ const flagTo = (goal: string): string =>
   new RegExp(`^\\| ${goal} \\|.*?\`(--[a-z-]+)`, "m").exec(PAGE)?.[1] ?? "";
 
 const balsa = (...args: readonly string[]) =>
-  runProgram([process.execPath, "src/balsa.ts", ...args], { cwd: projectRoot });
+  runProgram([...balsaCommand(), ...args], { cwd: projectRoot });
 
 /** Writes a key, and returns the first backup that has it. */
 async function backUp(nodes: NamedNodes, names: string, store: string) {

@@ -12,7 +12,7 @@ import { hasPrograms, requires } from "../../support/requirements";
 import { EVENT_MS_MAX } from "../../support/timeouts";
 import { type Cluster, withCluster } from "../harness/cluster";
 import { eventually } from "../harness/deadline";
-import { withRuntime } from "../harness/wrappers";
+import { withVariables } from "../harness/wrappers";
 
 const canHang =
   requires(process.platform === "linux", "needs Linux") && hasPrograms({ gcc: "gcc" });
@@ -92,7 +92,7 @@ async function withNode(usesS3: boolean, scenario: (rig) => Promise<void>): Prom
     ...["env", "no_proxy=*"],
     `S3_ENDPOINT=http://outside-s3.test:${bucket.port}`,
     ...["S3_ACCESS_KEY_ID=id", "S3_SECRET_ACCESS_KEY=secret"],
-    ...withRuntime([], { LD_PRELOAD: library, HANGS: folder, UV_THREADPOOL_SIZE: "2" }),
+    ...withVariables({ LD_PRELOAD: library, HANGS: folder, UV_THREADPOOL_SIZE: "2" }),
   ];
   await withCluster({ size: 1, flags, wrapper }, async (cluster) => {
     const added = await request(cluster, "cluster/members?learner=true&wait=false", {
@@ -192,7 +192,7 @@ test.if(canHang && hasPrograms({ taskset: "util-linux" }))(
     const core = /Cpus_allowed_list:\s*(\d+)/.exec(readFileSync("/proc/self/status", "utf8"))?.[1];
     const wrapper = (_: number, folder: string) => [
       ...["taskset", "-c", `${core}`],
-      ...withRuntime([], { LD_PRELOAD: library, HANGS: folder }),
+      ...withVariables({ LD_PRELOAD: library, HANGS: folder }),
     ];
     return withCluster({ size: 1, wrapper }, async (cluster) => {
       const blocked = join(cluster.folder, "fdatasync.blocked");

@@ -7,12 +7,13 @@ import { projectRoot } from "../../architecture/source";
 import { runProgram } from "../../support/run-program";
 import { EVENT_MS_MAX } from "../../support/timeouts";
 import { NamedNodes } from "../harness/named-nodes";
+import { balsaCommand } from "../harness/node-process";
 
 const namedTest = (title: string, play: (nodes: NamedNodes) => Promise<void>) =>
   test(title, () => NamedNodes.run(play), 200_000);
 
 async function balsa(...args: readonly string[]): Promise<string> {
-  const { stdout } = await runProgram([process.execPath, "src/balsa.ts", ...args], {
+  const { stdout } = await runProgram([...balsaCommand(), ...args], {
     cwd: projectRoot,
   });
   return stdout;

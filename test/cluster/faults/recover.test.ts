@@ -8,12 +8,12 @@ import { type Cluster, withCluster } from "../harness/cluster";
 import { balsa } from "../harness/command";
 import { eventually } from "../harness/deadline";
 import { NamedNodes } from "../harness/named-nodes";
-import type { NodeProcess } from "../harness/node-process";
+import { balsaCommand, type NodeProcess } from "../harness/node-process";
 
 /** Runs `recover` on a data directory. */
 function recover(dataDirectory: string, ...flags: string[]) {
-  const command = ["src/main.ts", "recover", "--data", dataDirectory, ...flags];
-  const { exitCode, stderr, stdout } = Bun.spawnSync([process.execPath, ...command], {
+  const command = [...balsaCommand(), "recover", "--data", dataDirectory, ...flags];
+  const { exitCode, stderr, stdout } = Bun.spawnSync(command, {
     cwd: projectRoot,
   });
   return { exitCode, output: stdout.toString(), errorOutput: stderr.toString() };

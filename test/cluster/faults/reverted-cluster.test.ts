@@ -6,6 +6,7 @@ import { ROLLBACK_FILE } from "../../../src/store/directory/damage-records";
 import { projectRoot } from "../../architecture/source";
 import { runProgram } from "../../support/run-program";
 import { NamedNodes } from "../harness/named-nodes";
+import { balsaCommand } from "../harness/node-process";
 
 const ADVICE = /stop c, run `balsa (recover [^`]+)` on c/;
 
@@ -43,7 +44,7 @@ async function revertAndRecover(nodes: NamedNodes): Promise<void> {
     expect(existsSync(join(dataOf(name), ROLLBACK_FILE))).toBe(true);
   }
   await nodes.stop("c");
-  await runProgram([process.execPath, "src/balsa.ts", ...command.split(" ")], { cwd: projectRoot });
+  await runProgram([...balsaCommand(), ...command.split(" ")], { cwd: projectRoot });
   nodes.start("c", "abc");
   await nodes.settled("abc");
   for (const name of "abc") expect((await nodes.client(name).get("key"))?.value).toBe("kept");

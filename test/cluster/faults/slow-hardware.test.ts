@@ -128,11 +128,14 @@ for (const condition of CONDITIONS) {
   test(
     `a cluster with ${condition.name} survives a leader kill and a catch-up by snapshot`,
     () =>
-      withSlowHardware({}, async (cluster, setHardware) => {
-        const leader = await cluster.leader();
-        setHardware(condition.hardware);
-        await survive(cluster, leader, condition);
-      }),
+      withSlowHardware(
+        { delaysSyncs: "syncMs" in condition.hardware },
+        async (cluster, setHardware) => {
+          const leader = await cluster.leader();
+          setHardware(condition.hardware);
+          await survive(cluster, leader, condition);
+        },
+      ),
     SCENARIO_MS_MAX,
   );
 }

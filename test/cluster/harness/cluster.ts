@@ -30,6 +30,8 @@ export interface ClusterOptions {
   readonly dataDirectory?: (id: number, folder: string) => string;
   /** The folder of another version of Balsa that all nodes run. */
   readonly version?: string | undefined;
+  /** The executable of each founding node; see `NodeOptions`. */
+  readonly executable?: (id: number) => string | undefined;
 }
 
 const PROBE_TIMEOUT_MS = 1_000;
@@ -67,6 +69,7 @@ export class Cluster {
         flags: [...moreFlags, ...(options.flagsOf?.(id, ports[at] ?? 0) ?? [])],
         wrapper: options.wrapper?.(id, this.folder) ?? [],
         version: options.version,
+        executable: options.executable?.(id),
       });
     });
     this.everyone = [...this.nodes];
@@ -256,8 +259,9 @@ export class Cluster {
 
   /** Kills all running nodes and deletes their files. */
   async dispose(): Promise<void> {
-    await Promise.all(this.everyone.map((node) => node.kill()));
-    rmSync(this.folder, { recursive: true, force: true });
+    await Promise.all(this.everyone.map((node) => node.kill())).finally(() =>
+      rmSync(this.folder, { recursive: true, force: true }),
+    );
   }
 }
 

@@ -1,6 +1,6 @@
 /** Runs the `balsa` command and captures its output and exit code. */
 import { projectRoot } from "../../architecture/source";
-import type { NodeProcess } from "./node-process";
+import { balsaCommand, type NodeProcess } from "./node-process";
 
 export interface CommandOutput {
   readonly code: number;
@@ -22,7 +22,7 @@ export const spawnBalsa = (
   stdin: Uint8Array | "ignore" = "ignore",
   variables: Readonly<Record<string, string>> = {},
 ) =>
-  Bun.spawn([process.execPath, "src/balsa.ts", ...args], {
+  Bun.spawn([...balsaCommand(), ...args], {
     cwd: projectRoot,
     env: { ...environmentOf(nodes), ...variables },
     stdin,

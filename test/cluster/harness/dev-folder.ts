@@ -6,12 +6,17 @@ import { projectRoot } from "../../architecture/source";
 import { runProgram } from "../../support/run-program";
 import { EVENT_MS_MAX } from "../../support/timeouts";
 import { eventually } from "./deadline";
+import { EXECUTABLE, LAUNCHER } from "./executable";
+import { cleanEnvironment } from "./node-process";
 import { freeDevPort } from "./ports";
+
+/** The `balsa` command in such a folder. */
+export const BALSA = EXECUTABLE === LAUNCHER ? "src/balsa.sh" : EXECUTABLE;
 
 export class DevFolder {
   readonly path = mkdtempSync(join(tmpdir(), "balsa-dev-"));
   readonly port = freeDevPort();
-  readonly env: Record<string, string | undefined> = { ...process.env };
+  readonly env: Record<string, string | undefined> = cleanEnvironment();
   readonly #cleanUps: (() => Promise<unknown>)[] = [];
 
   constructor() {
@@ -20,7 +25,10 @@ export class DevFolder {
     for (const name of ["dist", "node_modules", "package.json", "scripts/procfile.sh", "src"]) {
       symlinkSync(join(projectRoot, name), join(this.path, name));
     }
-    const procfile = readFileSync(join(projectRoot, "Procfile"), "utf8");
+    const procfile = readFileSync(join(projectRoot, "Procfile"), "utf8").replaceAll(
+      "src/balsa.sh",
+      BALSA,
+    );
     writeFileSync(join(this.path, "Procfile"), procfile.replaceAll("\n", ` --port ${this.port}\n`));
     this.env.npm_config_cache = join(this.path, "npm-cache");
     this.env.npm_config_update_notifier = "false";
@@ -74,7 +82,7 @@ export class DevFolder {
   }
 
   balsa(args: string): Promise<string> {
-    return this.run(`src/balsa.sh ${args}`);
+    return this.run(`${BALSA} ${args}`);
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

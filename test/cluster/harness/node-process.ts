@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { projectRoot } from "../../architecture/source";
 import { EVENT_MS_MAX } from "../../support/timeouts";
 import { within } from "./deadline";
+import { EXECUTABLE, kindInLog, kindOf, SOURCE_ENTRY } from "./executable";
 
 export interface NodeOptions {
   readonly id: number;
@@ -23,6 +24,8 @@ export interface NodeOptions {
   readonly wrapper: readonly string[];
   /** The folder of another version of Balsa that the node runs. */
   readonly version?: string | undefined;
+  /** A binary's absolute path, or `LAUNCHER`. Defaults to `EXECUTABLE`; `version` overrides it. */
+  readonly executable?: string | undefined;
 }
 
 const LOG_LINES_SHOWN = 60;
@@ -36,8 +39,16 @@ export const cleanEnvironment = (): Record<string, string | undefined> =>
     Object.entries(process.env).filter(([name]) => !/^(BALSA|MIMALLOC)_/.test(name)),
   );
 
+/** Returns the `balsa` command under test. Balsa would warn of the harness's variable. */
+export const balsaCommand = (): readonly string[] => [
+  "env",
+  "-u",
+  "BALSA_TEST_EXECUTABLE",
+  EXECUTABLE,
+];
+
 /** Returns the `balsa` command of a checkout, which selects its Bun and the runtime's settings. */
-export function balsaCommand(root: string = projectRoot): readonly string[] {
+function commandOf(root: string): readonly string[] {
   const launcher = join(root, "src/balsa.sh");
   // Release 0.1.0 has no launcher.
   return existsSync(launcher) ? [launcher] : [bunOf(root), join(root, "src/balsa.ts")];
@@ -45,6 +56,7 @@ export function balsaCommand(root: string = projectRoot): readonly string[] {
 
 export class NodeProcess {
   private child: Bun.Subprocess | null = null;
+  private wrongKind: Error | null = null;
 
   constructor(readonly options: NodeOptions) {}
 
@@ -66,11 +78,15 @@ export class NodeProcess {
   start(wrapper = this.options.wrapper): void {
     if (this.isRunning) throw new Error(`node ${this.id} is already running`);
     const { id, founders, apiPort, dataDirectory, logFile, flags, version } = this.options;
+    const { executable = EXECUTABLE } = this.options;
+    const isSource = version !== undefined || wrapper.includes(SOURCE_ENTRY);
+    const kind = isSource ? "ordinary" : kindOf(executable);
+    const logOffset = this.log().length;
     const log = openSync(logFile, "a");
     this.child = Bun.spawn(
       [
         ...wrapper,
-        ...balsaCommand(version),
+        ...(version === undefined ? [executable] : commandOf(version)),
         ...(this.options.command ?? ["serve"]),
         ...(this.options.isNamed ? [] : ["--id", String(id)]),
         ...(founders === null ? [] : ["--cluster", founders]),
@@ -79,6 +95,11 @@ export class NodeProcess {
       { cwd: version ?? projectRoot, env: cleanEnvironment(), stdio: ["ignore", log, log] },
     );
     closeSync(log);
+    void this.child.exited.then(() => {
+      const logged = kindInLog(this.log().slice(logOffset)) ?? kind;
+      if (logged !== kind)
+        this.wrongKind = new Error(`node ${id} ran the ${logged} build instead of the ${kind} one`);
+    });
   }
 
   /** Sends a signal and does not wait. */
@@ -86,10 +107,11 @@ export class NodeProcess {
     if (this.isRunning) this.child?.kill(name);
   }
 
-  /** Sends SIGKILL and waits for the process to exit. */
+  /** Sends SIGKILL and waits for the process to exit. Throws if any run was of the wrong build. */
   async kill(): Promise<void> {
     this.signal("SIGKILL");
     await this.child?.exited;
+    if (this.wrongKind) throw this.wrongKind;
   }
 
   /** Sends SIGTERM and returns the exit code. Throws if the process still runs after a minute. */
@@ -102,6 +124,7 @@ export class NodeProcess {
   async exitCode(timeoutMs: number): Promise<number> {
     const code = this.child === null ? null : await within(timeoutMs, this.child.exited);
     if (code === null) throw new Error(`node ${this.id} did not exit within ${timeoutMs} ms`);
+    if (this.wrongKind) throw this.wrongKind;
     return code;
   }
 

@@ -12,6 +12,11 @@ export interface Hardware extends LinkSpeed {
   readonly syncMs?: number;
 }
 
+interface Options extends Omit<ClusterOptions, "flagsOf" | "wrapper"> {
+  /** Required for `syncMs`. It preloads a file, so the nodes run from source. */
+  readonly delaysSyncs?: boolean;
+}
+
 const PRELOAD = join(import.meta.dir, "slow-syncs.cjs");
 const delayFile = (folder: string) => join(folder, "sync-delay");
 
@@ -22,7 +27,7 @@ function setSyncDelay(folder: string, syncMs = 0): void {
 
 /** Runs `scenario` on a writable cluster, which is fast until it calls `setHardware`. */
 export async function withSlowHardware(
-  options: Omit<ClusterOptions, "flagsOf" | "wrapper">,
+  options: Options,
   scenario: (cluster: Cluster, setHardware: (hardware: Hardware) => void) => Promise<void>,
 ): Promise<void> {
   using proxies = new DisposableStack();
@@ -35,6 +40,7 @@ export async function withSlowHardware(
       return ["--peer", `127.0.0.1:${listenPort}`];
     },
     wrapper: (_id, folder) => {
+      if (!options.delaysSyncs) return [];
       setSyncDelay(folder);
       return preloading(PRELOAD, { SYNC_DELAY_FILE: delayFile(folder) });
     },

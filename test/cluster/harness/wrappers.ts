@@ -1,7 +1,8 @@
-/** Wrapper commands for a node. `$1` is the launcher, and the rest are its arguments. */
+/** Wrapper commands for a node. `$1` is the executable, and the rest are its arguments. */
 import { join } from "node:path";
 import { RUNTIME_ENV } from "../../../src/program/process/runtime-settings";
 import { projectRoot } from "../../architecture/source";
+import { EXECUTABLE, LAUNCHER, SOURCE_ENTRY } from "./executable";
 
 export const bash = (script: string): readonly string[] => ["bash", "-c", script, "bash"];
 
@@ -9,24 +10,23 @@ export const bash = (script: string): readonly string[] => ["bash", "-c", script
  * Replaces the launcher, which accepts no settings for the runtime, with Bun and these flags. The
  * node has the launcher's settings and `variables`, which no shell sees. Use this wrapper last.
  */
-export const withRuntime = (
+const withRuntime = (
   flags: readonly string[],
   variables: Readonly<Record<string, string>> = {},
 ): readonly string[] => {
   const settings = Object.entries({ ...RUNTIME_ENV, ...variables }).map((entry) => entry.join("="));
-  const command = [
-    "env",
-    ...settings,
-    process.execPath,
-    "--no-env-file",
-    ...flags,
-    join(projectRoot, "src/balsa.ts"),
-  ];
+  const command = ["env", ...settings, process.execPath, "--no-env-file", ...flags, SOURCE_ENTRY];
   const script = `exec "\${@:1:${command.length}}" "\${@:${command.length + 2}}"`;
   return [...bash(script), ...command];
 };
 
-/** Loads `file` into the node before it starts. */
+/** Sets variables that the launcher would remove or be affected by. Use this wrapper last. */
+export const withVariables = (variables: Readonly<Record<string, string>>): readonly string[] =>
+  EXECUTABLE === LAUNCHER
+    ? withRuntime([], variables)
+    : ["env", ...Object.entries(variables).map((entry) => entry.join("="))];
+
+/** Loads `file` into the node before it starts. Such a node always runs from source. */
 export const preloading = (
   file: string,
   variables: Readonly<Record<string, string>> = {},

@@ -14,6 +14,7 @@ import { EVENT_MS_MAX } from "../../support/timeouts";
 import { Kubernetes } from "../etcd/kubernetes";
 import { eventually } from "../harness/deadline";
 import { hasVersion } from "../harness/earlier-version";
+import { balsaCommand } from "../harness/node-process";
 import { freePort } from "../harness/ports";
 
 const PROGRAMS = {
@@ -67,7 +68,7 @@ describe.skipIf(!hasPrograms(PROGRAMS, "conda-forge"))("the chart's checks", () 
     folder = mkdtempSync(join(tmpdir(), "balsa-chart-"));
     const [etcd, http, peer] = [0, 1, 2].map(() => `127.0.0.1:${freePort()}`);
     const flags = ["--data", join(folder, "data"), "--etcd", etcd, "--api", http, "--peer", peer];
-    store = Bun.spawn([process.execPath, "src/balsa.ts", "serve", ...flags], {
+    store = Bun.spawn([...balsaCommand(), "serve", ...flags], {
       cwd: projectRoot,
       stdio: ["ignore", "ignore", "ignore"],
     });

@@ -9,7 +9,7 @@ import { enableAccounts } from "../harness/accounts";
 import { hasBrowser, type OpenPage, openPage, withBrowser } from "../harness/browser";
 import { eventually } from "../harness/deadline";
 import { NamedNodes } from "../harness/named-nodes";
-import type { NodeProcess } from "../harness/node-process";
+import { balsaCommand, type NodeProcess } from "../harness/node-process";
 import { expectPlaygroundAt, withPlaygroundCommand } from "../harness/playground-files";
 import { preloading } from "../harness/wrappers";
 import { waitForElement } from "./page-actions";
@@ -80,7 +80,7 @@ test.skipIf(!hasBrowser)(
 test.skipIf(!hasBrowser)(
   "balsa playground serves the page on loopback, and rejects a port that is in use",
   () => {
-    const balsa = [process.execPath, "src/balsa.ts"];
+    const balsa = balsaCommand();
     return withPlaygroundCommand(balsa, projectRoot, async (url) => {
       const { hostname, origin, port } = new URL(url);
       expect(hostname).toBe("127.0.0.1");

@@ -3,7 +3,6 @@
  * replaces Stately's hosted one, which no test may contact.
  */
 import { expect, test } from "bun:test";
-import { join } from "node:path";
 import { createWebSocketReceiver, type StatelyInspectionEvent } from "@statelyai/inspect";
 import { createMachine } from "xstate";
 import { charts } from "../../../src/machines/chart/charts";
@@ -13,6 +12,7 @@ import { EVENT_MS_MAX, TEST_MS_MAX } from "../../support/timeouts";
 import { hasBrowser, openPage, withBrowser } from "../harness/browser";
 import { type Cluster, withCluster } from "../harness/cluster";
 import { eventually } from "../harness/deadline";
+import { balsaCommand } from "../harness/node-process";
 import { urlOf } from "./page-actions";
 
 const RECEIVER_PAGE = `<script type="module">
@@ -39,7 +39,7 @@ async function withInspector(
   });
   const command = Bun.spawn(
     [
-      ...[join(projectRoot, "src/balsa.sh"), "inspect", ...args, "--xstate", "--json"],
+      ...[...balsaCommand(), "inspect", ...args, "--xstate", "--json"],
       ...["--xstate-url", receiver.url.href, "--endpoints", cluster.nodes.map(urlOf).join()],
     ],
     { stderr: "ignore" },

@@ -4,9 +4,8 @@
  */
 import { existsSync } from "node:fs";
 import { parseArgs } from "node:util";
-import { runNodeProgram } from "../../../../src/program/node/node-program";
-import { EVENT_MS_MAX } from "../../../support/timeouts";
-import { eventually } from "../../harness/deadline";
+import { EXECUTABLE } from "../../harness/executable";
+import { cleanEnvironment } from "../../harness/node-process";
 
 const { values } = parseArgs({
   args: Bun.argv.slice(2),
@@ -49,7 +48,7 @@ const restored = `${given("data-dir")}/member/snap/db`;
 const [cert, key, ca] = [`node-${id}.crt`, `node-${id}.key`, "ca.crt"];
 const hasTls = given("listen-client-urls").startsWith("https");
 const hasPeerTls = given("listen-peer-urls").startsWith("https");
-const node = runNodeProgram([
+const flags = [
   ...["--id", `${id}`, "--data", `${given("data-dir")}/balsa`],
   ...(isJoining ? ["--join", apiOf(members[0]?.[1])] : ["--cluster", founders]),
   ...(existsSync(restored) ? ["--restore", restored] : []),
@@ -57,14 +56,10 @@ const node = runNodeProgram([
   ...(hasTls ? ["--tls-cert", cert, "--tls-key", key] : []),
   ...(hasTls && values["client-cert-auth"] ? ["--tls-client-ca", ca] : []),
   ...(hasPeerTls ? ["--peer-tls-cert", cert, "--peer-tls-key", key, "--peer-tls-ca", ca] : []),
-]);
-void node.then((code) => {
-  if (code !== 0) process.exit(code);
-});
+];
 
-await eventually("the node to serve", EVENT_MS_MAX, async () => {
-  const tls = { ca: Bun.file(ca), cert: Bun.file(cert), key: Bun.file(key) };
-  const health = await fetch(`${hasTls ? "https" : "http"}://${etcd}/health`, { tls });
-  return health.ok ? true : null;
-});
-for (const line of ["enabled capabilities for version 3.5", "published"]) console.error(line);
+const health = `${hasTls ? "https" : "http"}://${etcd}/health`;
+const readiness = [`${import.meta.dir}/readiness.ts`, `${process.pid}`, health, cert, key, ca];
+Bun.spawn([process.execPath, ...readiness], { stdio: ["ignore", "ignore", "inherit"] });
+// The tests send signals to this process, so the node replaces it.
+process.execve?.(EXECUTABLE, [EXECUTABLE, "serve", ...flags], cleanEnvironment());

@@ -8,6 +8,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { hasPrograms, requires } from "../../../support/requirements";
 import { balsa } from "../../harness/command";
+import { EXECUTABLE } from "../../harness/executable";
 
 const GOPATH = "/usr/share/gocode";
 const SOURCES = `${GOPATH}/src/go.etcd.io/etcd/tests/e2e`;
@@ -68,7 +69,8 @@ beforeAll(async () => {
   writeFileSync(join(folder, "CommonName-root.crt"), chain.join(""));
   symlinkSync("root.key", join(folder, "CommonName-root.key"));
   const etcd = join(folder, "etcd");
-  writeFileSync(etcd, `#!/bin/sh\nexec ${process.execPath} ${import.meta.dir}/etcd.ts "$@"\n`);
+  const shim = `${process.execPath} ${import.meta.dir}/etcd.ts`;
+  writeFileSync(etcd, `#!/bin/sh\nBALSA_TEST_EXECUTABLE="${EXECUTABLE}" exec ${shim} "$@"\n`);
   chmodSync(etcd, 0o755);
   const etcdctl = Bun.which("etcdctl");
   if (etcdctl !== null) symlinkSync(etcdctl, join(folder, "etcdctl"));
