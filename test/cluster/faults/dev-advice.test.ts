@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import { readPage } from "../../support/markdown";
 import { hasPrograms } from "../../support/requirements";
-import { BALSA, DevFolder } from "../harness/dev-folder";
+import { DevFolder } from "../harness/dev-folder";
 
 const hasTools = hasPrograms({ foreman: "ruby-foreman", npm: "npm", ps: "procps" });
 
@@ -42,7 +42,7 @@ test.skipIf(!hasTools)("npm start: a swallowed flag, ports in use, a second star
 
 test.skipIf(!hasTools)("balsa dev: next steps with --data, --port and --tls", async () => {
   await using folder = bareFolder();
-  const cluster = folder.start(`${BALSA} dev --tls --data "my data" --port ${folder.port}`);
+  const cluster = folder.start(`src/balsa.sh dev --tls --data "my data" --port ${folder.port}`);
   await cluster.prints(/ready in/);
   const dev = (args: string) => folder.balsa(`dev ${args} --data "my data" 2>&1`);
   const [, status, start] = /next: (.*) shows the leader; (.*) undoes/.exec(await dev("kill 2"));

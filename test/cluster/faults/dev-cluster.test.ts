@@ -1,13 +1,13 @@
 /** The local cluster across restarts, crashes of its supervisors and membership changes. */
 import { expect, test } from "bun:test";
 import { until } from "../../support/until";
-import { BALSA, DevFolder } from "../harness/dev-folder";
+import { DevFolder } from "../harness/dev-folder";
 import { freeDevPort } from "../harness/ports";
 
 test("a partition survives restarts of a node and of its Procfile line, with TLS", async () => {
   await using folder = new DevFolder();
   const startLine = (id: number) =>
-    folder.start(`${BALSA} dev run ${id} --tls --port ${folder.port}`);
+    folder.start(`src/balsa.sh dev run ${id} --tls --port ${folder.port}`);
   const [first, second] = [1, 2, 3].map(startLine);
   await first.prints(/ready in/);
   folder.env.BALSA_CA = "data/certs/ca.crt";
@@ -39,7 +39,7 @@ test("a partition survives restarts of a node and of its Procfile line, with TLS
 test("added and removed nodes outlast kill -9 of the runner, unlike a partition", async () => {
   await using folder = new DevFolder();
   await folder.run("echo a-long-password > password");
-  const command = `${BALSA} dev --port ${folder.port}`;
+  const command = `src/balsa.sh dev --port ${folder.port}`;
   const first = folder.start(`env BALSA_ADMIN_PASSWORD_FILE=password ${command}`);
   await first.prints(/ready in/);
   await expect(folder.balsa("dev add")).rejects.toThrow("BALSA_TOKEN");
@@ -76,7 +76,7 @@ test("added and removed nodes outlast kill -9 of the runner, unlike a partition"
 
 test.each(["SIGINT", "SIGTERM", "SIGHUP"] as const)("%s stops every node", async (signal) => {
   await using folder = new DevFolder();
-  const runner = folder.start(`${BALSA} dev --port ${folder.port}`);
+  const runner = folder.start(`src/balsa.sh dev --port ${folder.port}`);
   await runner.prints(/ready in/);
   runner.child.kill(signal);
   await runner.prints(/stopping/);
@@ -88,7 +88,7 @@ test.each(["SIGINT", "SIGTERM", "SIGHUP"] as const)("%s stops every node", async
 
 test("the exit code reports failure when all nodes have died", async () => {
   await using folder = new DevFolder();
-  const runner = folder.start(`env BALSA_LOG_LEVEL=loud ${BALSA} dev --port ${folder.port}`);
+  const runner = folder.start(`env BALSA_LOG_LEVEL=loud src/balsa.sh dev --port ${folder.port}`);
   expect(await runner.gone()).toBe(1);
   expect(runner.output()).toMatch(/exited 2\. Fix the error above, .*balsa dev start \d/);
   // Nothing is left to receive a command after the last exit.
@@ -117,11 +117,11 @@ test("npm run node exits with the code of a node that fails", async () => {
 
 test("isolate works after --port changes and after a stopped node is removed", async () => {
   await using folder = new DevFolder();
-  const first = folder.start(`${BALSA} dev --port ${folder.port}`);
+  const first = folder.start(`src/balsa.sh dev --port ${folder.port}`);
   await first.prints(/ready in/);
   const port = freeDevPort();
   await first.signalGroup("SIGINT");
-  const second = folder.start(`${BALSA} dev --port ${port}`);
+  const second = folder.start(`src/balsa.sh dev --port ${port}`);
   await second.prints(/ready in/);
   folder.env.BALSA_ENDPOINTS = `127.0.0.1:${port}`;
   await folder.balsa("dev isolate 1 2");

@@ -10,9 +10,6 @@ import { EXECUTABLE, LAUNCHER } from "./executable";
 import { cleanEnvironment } from "./node-process";
 import { freeDevPort } from "./ports";
 
-/** The `balsa` command in such a folder. */
-export const BALSA = EXECUTABLE === LAUNCHER ? "src/balsa.sh" : EXECUTABLE;
-
 export class DevFolder {
   readonly path = mkdtempSync(join(tmpdir(), "balsa-dev-"));
   readonly port = freeDevPort();
@@ -22,18 +19,28 @@ export class DevFolder {
   constructor() {
     mkdirSync(join(this.path, "scripts"));
     // The build script is missing, so a command fails if it tries to build the package.
-    for (const name of ["dist", "node_modules", "package.json", "scripts/procfile.sh", "src"]) {
+    for (const name of ["dist", "node_modules", "package.json", "scripts/procfile.sh"]) {
       symlinkSync(join(projectRoot, name), join(this.path, name));
     }
-    const procfile = readFileSync(join(projectRoot, "Procfile"), "utf8").replaceAll(
-      "src/balsa.sh",
-      BALSA,
-    );
+    const source = EXECUTABLE === LAUNCHER ? join(projectRoot, "src") : this.#installBinary();
+    symlinkSync(source, join(this.path, "src"));
+    const procfile = readFileSync(join(projectRoot, "Procfile"), "utf8");
     writeFileSync(join(this.path, "Procfile"), procfile.replaceAll("\n", ` --port ${this.port}\n`));
     this.env.npm_config_cache = join(this.path, "npm-cache");
     this.env.npm_config_update_notifier = "false";
     this.env.no_proxy = "127.0.0.1";
     this.env.BALSA_ENDPOINTS = [1, 2, 3].map((id) => this.address(id)).join();
+  }
+
+  /** Returns a folder on the PATH in which the binary is both `balsa` and the launcher. */
+  #installBinary(): string {
+    const folder = join(this.path, "bin");
+    mkdirSync(folder);
+    for (const name of ["balsa", "balsa.sh"]) {
+      writeFileSync(join(folder, name), `#!/bin/sh\nexec "${EXECUTABLE}" "$@"\n`, { mode: 0o755 });
+    }
+    this.env.PATH = `${folder}:${this.env.PATH}`;
+    return folder;
   }
 
   /** Restores the project's own Procfile, which names no port. */
@@ -82,7 +89,7 @@ export class DevFolder {
   }
 
   balsa(args: string): Promise<string> {
-    return this.run(`${BALSA} ${args}`);
+    return this.run(`src/balsa.sh ${args}`);
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

@@ -5,7 +5,7 @@ import type { Browser } from "playwright-core";
 import { EVENT_MS_MAX, TEST_MS_MAX } from "../../support/timeouts";
 import { accessibilityViolations, hasBrowser, openPage, withBrowser } from "../harness/browser";
 import { eventually } from "../harness/deadline";
-import { BALSA, DevFolder } from "../harness/dev-folder";
+import { DevFolder } from "../harness/dev-folder";
 import { waitForElement, waitForElements } from "./page-actions";
 
 /** If set, the screenshots are saved to this directory. */
@@ -70,7 +70,7 @@ test.skipIf(!hasBrowser).each([3, 5])(
   "shows the two sides of a partition of %d nodes",
   async (size) => {
     await using folder = new DevFolder();
-    await folder.start(`${BALSA} dev --port ${folder.port}`).prints(/ready in/);
+    await folder.start(`src/balsa.sh dev --port ${folder.port}`).prints(/ready in/);
     for (let count = 3; count < size; count++) await folder.balsa("dev add");
     await withBrowser((browser) => expectSides(browser, folder, size));
   },
