@@ -13,7 +13,8 @@ export interface CompileOptions {
 
 /** Precompiled bytecode halves the startup time. Top-level `await` requires the ESM format. */
 const ORDINARY_FLAGS = ["--bytecode", "--format=esm"];
-const NATIVE_FLAGS = ["--aot"];
+/** Bounds checks cost up to a tenth more CPU time. `proof-checks` would cost at least half. */
+const NATIVE_FLAGS = ["--aot", "--aot-harden=bounds-checks"];
 
 const root = join(import.meta.dir, "..");
 

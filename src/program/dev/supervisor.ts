@@ -6,6 +6,7 @@ import { StartupError } from "../../model/errors";
 import { lockDirectory } from "../../platform/directory-lock";
 import { IS_COMPILED } from "../cli/invocation";
 import { RUNTIME_ENV } from "../process/runtime-settings";
+import { IS_NATIVE } from "../process/version";
 import { adviseReplacement, describeRunning, devCommand } from "./advice";
 import { type Layout, supervisorOf } from "./layout";
 import {
@@ -225,7 +226,8 @@ export class Supervisor {
 
 /** A compiled binary runs itself. Otherwise Bun runs the source. */
 function ownProgram(): readonly string[] {
-  if (IS_COMPILED) return [process.execPath];
+  // The constant keeps the native compiler from including the entry point below.
+  if (IS_NATIVE || IS_COMPILED) return [process.execPath];
   const isolation = process.execArgv.filter((flag) => ISOLATION_FLAG.test(flag));
   return [process.execPath, ...isolation, join(import.meta.dir, "../../balsa.ts")];
 }

@@ -14,16 +14,19 @@ import {
   type Playground,
   type StaticFiles,
 } from "../../api/rest/dashboard/assets";
-
-/** Defined only in a binary, whose build removes the code that reads source files. */
-declare const BUILD_COMMIT: string | undefined;
+import { IS_NATIVE } from "../process/version";
 
 const HASH_LENGTH = 16;
 const LAYOUT_WORKER = "elkjs/lib/elk-worker.min.js";
 
+function inSource(page: string, file: string): string {
+  if (IS_NATIVE) throw new Error(`the binary does not contain ${page}/${file}`);
+  return join(import.meta.dir, "../../ui", page, file);
+}
+
 const compress = promisify(gzip);
-const inPage = (file: string): string => join(import.meta.dir, "../../ui/dashboard", file);
-const inPlayground = (file: string): string => join(import.meta.dir, "../../ui/playground", file);
+const inPage = (file: string): string => inSource("dashboard", file);
+const inPlayground = (file: string): string => inSource("playground", file);
 const resolvePackageFile = (file: string): string => Bun.fileURLToPath(import.meta.resolve(file));
 
 type Bytes = Uint8Array<ArrayBuffer>;
@@ -116,8 +119,7 @@ export async function pageFiles(): Promise<PageFiles> {
 /** Returns the files of the report's page, under the names that the binary looks for. */
 export async function reportFiles() {
   const read = (name: string, source: string): Promise<Bytes> =>
-    findEmbeddedFile(name)?.bytes() ??
-    compile(join(import.meta.dir, "../../ui/report/page", source));
+    findEmbeddedFile(name)?.bytes() ?? compile(inSource("report/page", source));
   const [script, style] = await Promise.all([
     read("report.js", "page.tsx"),
     read("report.css", "page.css"),
@@ -174,7 +176,6 @@ async function buildPlayground(): Promise<Playground> {
 
 /** Bundles TypeScript and CSS for the browser, and returns other files unchanged. */
 async function compile(path: string, minify = true): Promise<Bytes> {
-  if (typeof BUILD_COMMIT === "string") throw new Error(`the binary does not contain ${path}`);
   if (!/\.(?:tsx?|css)$/.test(path)) return Bun.file(path).bytes();
   const { outputs } = await Bun.build({
     entrypoints: [path],
