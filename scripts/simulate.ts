@@ -4,6 +4,7 @@
  * - `--seed N` replays one run and prints its trace and hash.
  * - `--scenario PATH` replays a scenario file.
  * - `--seeds N [--from K]` runs many seeds on all cores and shrinks failures.
+ * - `--compare-native`, with `--seeds`, also runs them as machine code and fails on a difference.
  * - `--shrink N` limits the attempts to shrink each failure. 0 skips shrinking.
  * - `--mutants [--seeds N]` injects each known bug and prints which check caught it.
  * - `--mutant ID` injects one bug, with `--seed`, `--seeds`, `--scenario` or `--mutants`.
@@ -12,9 +13,11 @@
  */
 import { parseArgs } from "node:util";
 import { mutants } from "../test/checker/mutants";
+import { compareNative } from "./simulate/compare-native";
 import { printMutants } from "./simulate/mutant-table";
 import { replay } from "./simulate/replay";
-import { search } from "./simulate/search";
+import { type SeedRange, search } from "./simulate/search";
+import { work } from "./simulate/worker";
 
 /** How many seeds a mutant without a script may survive. */
 const MUTANT_SEEDS_MAX = 2000;
@@ -28,6 +31,9 @@ const { values } = parseArgs({
     shrink: { type: "string", default: "400" },
     mutants: { type: "boolean", default: false },
     mutant: { type: "string" },
+    "compare-native": { type: "boolean", default: false },
+    // A search starts its workers with this option.
+    worker: { type: "string" },
   },
 });
 
@@ -35,7 +41,7 @@ const { values } = parseArgs({
 function exitWithUsage(reason: string): never {
   console.error(
     `${reason}\nusage: npm run simulate -- ` +
-      "--seed N | --seeds N [--from K] [--shrink N] | --mutants",
+      "--seed N | --seeds N [--from K] [--shrink N | --compare-native] | --mutants",
   );
   process.exit(2);
 }
@@ -53,17 +59,24 @@ if (mutant !== undefined && !mutants.some(({ id }) => id === mutant)) {
 }
 
 async function main(): Promise<boolean> {
-  const { from, mutants: isForMutants, scenario, seed, seeds } = values;
+  const { from, mutants: isForMutants, scenario, seed, seeds, worker } = values;
+  if (worker !== undefined) return work(JSON.parse(worker));
+  if (values["compare-native"] && (isForMutants || scenario !== undefined || seed !== undefined))
+    exitWithUsage("--compare-native works only with --seeds");
   if (isForMutants)
     return printMutants(seeds ? parsePositiveInteger("seeds", seeds) : MUTANT_SEEDS_MAX, mutant);
   if (scenario !== undefined) return replay({ scenario }, mutant);
   if (seed !== undefined) return replay({ seed }, mutant);
   if (seeds === undefined) exitWithUsage("nothing to do");
-  return search({
+  const range: SeedRange = {
     from: parsePositiveInteger("from", from),
     seeds: parsePositiveInteger("seeds", seeds),
-    shrinkAttemptsMax: values.shrink === "0" ? 0 : parsePositiveInteger("shrink", values.shrink),
     mutant,
+  };
+  if (values["compare-native"]) return compareNative(range);
+  return search({
+    ...range,
+    shrinkAttemptsMax: values.shrink === "0" ? 0 : parsePositiveInteger("shrink", values.shrink),
   });
 }
 

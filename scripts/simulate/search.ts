@@ -2,23 +2,35 @@
 
 import { availableParallelism } from "node:os";
 import { join } from "node:path";
-import { type Attempt, attempt } from "../../test/checker/attempt";
+import { attempt } from "../../test/checker/attempt";
 import { drawScenario } from "../../test/checker/draw-scenario";
 import { EXEMPTIONS } from "../../test/checker/exemptions";
 import { markNames } from "../../test/checker/marks";
 import { writeScenario } from "../../test/checker/scenario-file";
 import { shrink } from "../../test/checker/shrink";
 import { withMutant } from "./with-mutant";
+import type { SeedResult, Share } from "./worker";
 
-export interface SearchOptions {
+export interface SeedRange {
   readonly from: number;
   readonly seeds: number;
-  /** Maximum number of attempts to shrink one failure. With 0, no scenario is saved. */
-  readonly shrinkAttemptsMax: number;
   readonly mutant: string | undefined;
 }
 
-type SeedResult = Attempt & { readonly seed: number };
+export interface SearchOptions extends SeedRange {
+  /** Maximum number of attempts to shrink one failure. With 0, no scenario is saved. */
+  readonly shrinkAttemptsMax: number;
+}
+
+export interface SeedResults {
+  /** Ordered by seed. */
+  readonly results: readonly SeedResult[];
+  /** Whether every seed has a result and every worker exited normally. */
+  readonly isComplete: boolean;
+}
+
+export const SIMULATOR: string = join(import.meta.dir, "../simulate.ts");
+export const FROM_SOURCE: readonly string[] = [process.execPath, SIMULATOR];
 
 /** Failures beyond these are only listed. */
 const SHRUNK_MAX = 3;
@@ -30,16 +42,8 @@ const BAR_WIDTH = 40;
 export async function search(options: SearchOptions): Promise<boolean> {
   const { seeds, shrinkAttemptsMax } = options;
   const startMs = performance.now();
-  const results: SeedResult[] = [];
-  const onResult = (one: SeedResult) => {
-    results.push(one);
-    drawBar(results.length, seeds, results.filter(({ violation }) => violation).length);
-  };
-  const codes = await Promise.all(startWorkers(options, onResult));
-  const elapsedS = (performance.now() - startMs) / 1000;
-  process.stderr.write("\n");
-  results.sort((a, b) => a.seed - b.seed);
-  summarize(results, elapsedS);
+  const { isComplete, results } = await runSeeds(FROM_SOURCE, options);
+  summarize(results, (performance.now() - startMs) / 1000);
   const failures = results.filter(({ violation }) => violation !== null);
   // Shrinking takes minutes, and covers only the first failures.
   for (const { seed, violation } of failures) console.log(`seed ${seed}: ${violation?.invariant}`);
@@ -47,21 +51,35 @@ export async function search(options: SearchOptions): Promise<boolean> {
   for (const failure of reported) reportFailure(failure, options);
   const missed = results.length < COVERAGE_SEEDS_MIN ? [] : findUnreachedMarks(results);
   if (missed.length > 0) console.log(`never reached: ${missed.join("; ")}`);
-  const isComplete = results.length === seeds && codes.every((code) => code === 0);
   if (!isComplete)
     console.log(`only ${results.length} of ${seeds} seeds completed; see the errors above`);
   return isComplete && failures.length === 0 && missed.length === 0;
 }
 
+/** Runs the seeds on all cores. `command` starts the simulator. */
+export async function runSeeds(command: readonly string[], range: SeedRange): Promise<SeedResults> {
+  const results: SeedResult[] = [];
+  const onResult = (one: SeedResult) => {
+    results.push(one);
+    drawBar(results.length, range.seeds, results.filter(({ violation }) => violation).length);
+  };
+  const codes = await Promise.all(startWorkers(command, range, onResult));
+  process.stderr.write("\n");
+  results.sort((a, b) => a.seed - b.seed);
+  const isComplete = results.length === range.seeds && codes.every((code) => code === 0);
+  return { results, isComplete };
+}
+
 function startWorkers(
-  { from, mutant, seeds }: SearchOptions,
+  command: readonly string[],
+  { from, mutant, seeds }: SeedRange,
   onResult: (result: SeedResult) => void,
 ) {
   const workers = Math.min(seeds, availableParallelism());
   const last = from + seeds - 1;
   return Array.from({ length: workers }, async (_, workerIndex) => {
-    const args = [from + workerIndex, workers, last, ...(mutant ? [mutant] : [])].map(String);
-    const worker = Bun.spawn([process.execPath, join(import.meta.dir, "worker.ts"), ...args], {
+    const share: Share = { first: from + workerIndex, stride: workers, last, mutant };
+    const worker = Bun.spawn([...command, "--worker", JSON.stringify(share)], {
       stdout: "pipe",
       stderr: "inherit",
     });

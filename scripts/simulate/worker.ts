@@ -1,19 +1,32 @@
-/** A search worker: `bun worker.ts FIRST STRIDE LAST [MUTANT]`. Prints one JSON line per seed. */
-import { attempt } from "../../test/checker/attempt";
+/** A worker process of a search. It prints one JSON line per seed. */
 import { drawScenario } from "../../test/checker/draw-scenario";
+import { type HashedAttempt, hashedAttempt } from "./results-hash";
 import { withMutant } from "./with-mutant";
 
-const [first, stride, last] = process.argv.slice(2, 5).map(Number);
-const mutant = process.argv[5];
+export interface Share {
+  readonly first: number;
+  readonly stride: number;
+  readonly last: number;
+  readonly mutant: string | undefined;
+}
 
-for (let seed = first ?? 1; seed <= (last ?? 0); seed += stride ?? 1) {
-  try {
-    const tried = withMutant(mutant, (recipe) => attempt(drawScenario(`${seed}`), { recipe }));
-    // Write synchronously, so that a crash loses no results.
-    process.stdout.write(`${JSON.stringify({ seed, ...tried })}\n`);
-  } catch (error) {
-    // This is a bug in the simulator. Continue with the remaining seeds.
-    console.error(`\nseed ${seed}:`, error);
-    process.exitCode = 1;
+export type SeedResult = HashedAttempt & { readonly seed: number };
+
+/** Returns whether every seed produced a result. */
+export function work({ first, last, mutant, stride }: Share): boolean {
+  let isComplete = true;
+  for (let seed = first; seed <= last; seed += stride) {
+    try {
+      const tried = withMutant(mutant, (recipe) =>
+        hashedAttempt(drawScenario(`${seed}`), { recipe }),
+      );
+      // Write synchronously, so that a crash loses no results.
+      process.stdout.write(`${JSON.stringify({ seed, ...tried })}\n`);
+    } catch (error) {
+      // This is a bug in the simulator. Continue with the remaining seeds.
+      console.error(`\nseed ${seed}:`, error);
+      isComplete = false;
+    }
   }
+  return isComplete;
 }
