@@ -15,6 +15,12 @@ const GUARANTEE_TIMEOUT_MS = 10 * 60_000;
 /** Fresh seeds run in batches, so that an interruption loses only one batch. */
 const SEED_BATCHES = 10;
 const SEEDS_PER_BATCH = 100;
+/** Further fresh seeds, which run both from source and as machine code. */
+const COMPARED_SEEDS = 200;
+
+/** This test needs the native binary. */
+const MIXED_KINDS = "test/cluster/faults/mixed-kinds.test.ts";
+const MALFORMED_INPUT = "test/cluster/faults/malformed-input.test.ts";
 
 /** The ending of the files that `npm run test:sweep` runs. */
 const SLOW_TEST = ".slow.test.ts";
@@ -51,12 +57,13 @@ export function guaranteeTests(page: string): readonly string[] {
   });
 }
 
+const readGuaranteeTests = (root: string): readonly string[] => [
+  ...new Set(guaranteeTests(readFileSync(join(root, "docs/learn/guarantees.md"), "utf8"))),
+];
+
 /** Returns what CI runs after `npm test`. */
 export function ciSteps(root: string): readonly Step[] {
-  const paths = new Set(
-    guaranteeTests(readFileSync(join(root, "docs/learn/guarantees.md"), "utf8")),
-  );
-  const guarantees = [...paths].map(
+  const guarantees = readGuaranteeTests(root).map(
     (path): Step => ({ ...testFile(path), kind: "requiredTests", timeoutMs: GUARANTEE_TIMEOUT_MS }),
   );
   return [CHECKS, SWEEP_TESTS, ...guarantees];
@@ -75,7 +82,7 @@ function separateTestFiles(root: string): readonly string[] {
   return listFiles(root).filter((path) => {
     const isIn = (folder: string) => path.startsWith(`${folder}/`);
     if (!TEST_FILE.test(path) || !existsSync(join(root, path))) return false;
-    if (path.endsWith(SLOW_TEST) || isIn(KUBERNETES)) return false;
+    if (path.endsWith(SLOW_TEST) || isIn(KUBERNETES) || path === MIXED_KINDS) return false;
     return isIn("test/cluster") || !isIn(test.root) || isIgnored(path);
   });
 }
@@ -91,11 +98,32 @@ function seedBatch(from: number): Step {
   };
 }
 
+/** Each step compiles what it tests. */
+function nativeSteps(root: string, from: number): readonly Step[] {
+  const files = [...readGuaranteeTests(root), MALFORMED_INPUT, MIXED_KINDS];
+  const options = ["--seeds", `${COMPARED_SEEDS}`, "--from", `${from}`, "--compare-native"];
+  return [
+    {
+      name: "native/tests",
+      command: ["bun", "scripts/run-tests/on-native.ts", ...files],
+      kind: "requiredTests",
+      timeoutMs: 4 * TIMEOUT_MS,
+    },
+    {
+      name: `native/seeds/${from}-${from + COMPARED_SEEDS - 1}`,
+      command: ["npm", "run", "simulate", "--", ...options],
+      kind: "command",
+      timeoutMs: 4 * TIMEOUT_MS,
+    },
+  ];
+}
+
 /** Returns every test of the project, and simulations that start at `firstSeed`. */
 export function releaseSteps(root: string, firstSeed: number): readonly Step[] {
   const seeds = Array.from({ length: SEED_BATCHES }, (_, batch) =>
     seedBatch(firstSeed + batch * SEEDS_PER_BATCH),
   );
   const files = separateTestFiles(root).map(testFile);
-  return [CHECKS, QUICK_TESTS, SWEEP_TESTS, ...files, KUBERNETES_TESTS, ...seeds];
+  const native = nativeSteps(root, firstSeed + SEED_BATCHES * SEEDS_PER_BATCH);
+  return [CHECKS, QUICK_TESTS, SWEEP_TESTS, ...files, KUBERNETES_TESTS, ...seeds, ...native];
 }

@@ -221,6 +221,17 @@ describe("the plans", () => {
     expect(guarantees.filter(({ name }) => !existsSync(join(projectRoot, name)))).toEqual([]);
   });
 
+  test("only the release check tests the native binary", () => {
+    const ci = ciSteps(projectRoot);
+    expect(selectSteps(ci, ["native", "mixed-kinds"])).toEqual([]);
+    const [files, seeds] = selectSteps(releaseSteps(projectRoot, 1), ["native/"]);
+    for (const { name } of selectSteps(ci, ["test/cluster"])) expect(files.command).toContain(name);
+    // Bun ignores a missing test file if it finds the others.
+    const paths = files.command.slice(1);
+    expect(paths.filter((path) => !existsSync(join(projectRoot, path)))).toEqual([]);
+    expect(seeds.command.join(" ")).toEndWith("--seeds 200 --from 1001 --compare-native");
+  });
+
   test("a guarantee without a test is an error", () => {
     expect(guaranteeTests("| 1 | Uses `fdatasync`. | `one`, `two` |")).toEqual([
       "test/cluster/faults/one.test.ts",
@@ -249,6 +260,7 @@ describe("the plans", () => {
     const separate = ["src/a.spec.tsx", "test/cluster/new/a.test.ts", "test/slow/a.test.ts"];
     const others = ["test/a.test.ts", "test/slow/a.slow.test.ts", "test/slow/helper.ts"];
     for (const path of [...separate, ...others]) write(path, "");
+    write("docs/learn/guarantees.md", "| 1 | Durability. | `one` |");
     await git("init");
     const steps = selectSteps(releaseSteps(root, 1), [".ts"]);
     expect(steps.map(({ name }) => name)).toEqual(separate);
