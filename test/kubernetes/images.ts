@@ -4,6 +4,7 @@ import { dirname, join } from "node:path";
 import { $ } from "bun";
 import { projectRoot } from "../architecture/source";
 import { checkOutVersion } from "../cluster/harness/earlier-version";
+import { EXECUTABLE, kindOf } from "../cluster/harness/executable";
 import { bunOf } from "../cluster/harness/node-process";
 import { RELEASES } from "../released/releases";
 
@@ -30,7 +31,8 @@ export async function buildImages(folder: string): Promise<void> {
     await $`${buildah} push ${image} docker-archive:${join(folder, archive)}:${image}`.quiet();
   };
   const buildBalsa = async (root: string, archive: string) => {
-    await $`${bunOf(root)} scripts/build-rootfs.ts`.cwd(root).quiet();
+    const flags = root === projectRoot && kindOf(EXECUTABLE) === "native" ? ["--native"] : [];
+    await $`${bunOf(root)} scripts/build-rootfs.ts ${flags}`.cwd(root).quiet();
     const chart = await Bun.file(join(root, "deploy/helm/balsa/Chart.yaml")).text();
     const { appVersion } = Bun.YAML.parse(chart) as { appVersion: string };
     const [file, rootfs] = [join(root, "deploy/Containerfile"), join(root, "dist/rootfs")];

@@ -18,6 +18,7 @@ import { projectRoot } from "../../architecture/source";
 import { hasPrograms, requires } from "../../support/requirements";
 import { EVENT_MS_MAX } from "../../support/timeouts";
 import { eventually, pause } from "../harness/deadline";
+import { EXECUTABLE, LAUNCHER } from "../harness/executable";
 import { cleanEnvironment } from "../harness/node-process";
 import { expectPlaygroundAt, withPlaygroundCommand } from "../harness/playground-files";
 import { freePort } from "../harness/ports";
@@ -35,11 +36,15 @@ const canIsolate =
 const root = mkdtempSync(join(tmpdir(), "balsa-root-"));
 afterAll(() => rmSync(root, { recursive: true }));
 
-beforeAll(() => {
-  if (!canIsolate) return;
+function buildOrdinaryBinary(): string {
   const built = Bun.spawnSync([process.execPath, "scripts/build-binary.ts"], { cwd: projectRoot });
   expect(built.stderr.toString()).toBe("");
-  const binary = join(projectRoot, "dist/balsa");
+  return join(projectRoot, "dist/balsa");
+}
+
+beforeAll(() => {
+  if (!canIsolate) return;
+  const binary = EXECUTABLE === LAUNCHER ? buildOrdinaryBinary() : EXECUTABLE;
   cpSync(binary, join(root, "balsa"));
   const libraries = Bun.spawnSync(["ldd", binary]).stdout.toString().match(/\/\S+/g) ?? [];
   for (const library of libraries) {
@@ -151,4 +156,24 @@ test.skipIf(!canIsolate)("keeps a descriptor that a node inherits", async () => 
 
 test.skipIf(!canIsolate)("serves the playground without a cluster", () =>
   withPlaygroundCommand([join(root, "balsa")], root, expectPlaygroundAt),
+);
+
+test.skipIf(!canIsolate).each(["", "production", "test", "staging"])(
+  "loads the same .env files as the source with NODE_ENV=%p",
+  (NODE_ENV) => {
+    const cwd = mkdtempSync(join(root, "data/env-"));
+    const modes = ["", ".development", ".production", ".test", ".staging"];
+    for (const [index, suffix] of modes.flatMap((mode) => [mode, `${mode}.local`]).entries()) {
+      // The warnings about unknown settings name the loaded files, and the error quotes the value.
+      const lines = [`BALSA_F${index}=1`, `OWN=f${index}`, "BALSA_LOG_LEVEL=$OWN-$GIVEN-\\$x"];
+      writeFileSync(join(cwd, `.env${suffix}`), lines.join("\r\n"));
+    }
+    const env = { PATH: process.env.PATH, NODE_ENV, GIVEN: "given" };
+    const args = ["serve", "--id", "1", "--api", `127.0.0.1:${freePort()}`];
+    const [binary, source] = [join(root, "balsa"), LAUNCHER].map((file) =>
+      Bun.spawnSync([file, ...args], { cwd, env, timeout: EVENT_MS_MAX }).stderr.toString(),
+    );
+    expect(source).toMatch(/f\d-given-\$x/);
+    expect(binary).toBe(source);
+  },
 );
