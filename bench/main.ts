@@ -122,8 +122,8 @@ async function compareWithPeers(flags: BenchFlags): Promise<Results> {
 
 function compareWithRevision(flags: BenchFlags, revision: string): Promise<Results> {
   const measures = flags.scenarios.map((name) => {
-    const compare = SCENARIOS[name].against ?? exitWithError(`${name} cannot run with --against`);
-    return [name, compare] as const;
+    const { against } = SCENARIOS[name];
+    return [name, against ?? exitWithError(`${name} cannot run with --against`)] as const;
   });
   return withRevision(revision, async (root) => {
     installPackages(root);

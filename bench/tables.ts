@@ -111,8 +111,10 @@ const invert = ({ high, low, median }: Ratio): Ratio => ({
 });
 
 /** Names a winner only if it won every round. */
-const formatSpeed = (speed: Ratio): string =>
-  `${speed.low > 1 ? "**faster**" : speed.high < 1 ? "**slower**" : "similar"}, ${formatRatio(speed)}`;
+function formatSpeed(speed: Ratio): string {
+  const word = speed.low > 1 ? "**faster**" : speed.high < 1 ? "**slower**" : "similar";
+  return `${word}, ${formatRatio(speed)}`;
+}
 
 /** Formats rates and times in one direction: above 1, Balsa is faster. */
 export function formatSummary(samples: readonly Sample[], rows: readonly Row[]): string {

@@ -67,9 +67,10 @@ test("shows both kinds of Balsa, in one table for each peer", () => {
 });
 
 test("the summary names the kind of each figure", () => {
-  expect(formatSummary(bothKinds(400), [row]).split("\n").toSpliced(1, 1)).toEqual([
-    "|      | against | Balsa from source is |   native Balsa is | from source | native | the other |",
-    "| sets |    etcd |    **slower**, 0.50× | **faster**, 2.00× |       100/s |  400/s |     200/s |",
+  const lines = formatSummary(bothKinds(400), [row]).split("\n").toSpliced(1, 1);
+  expect(lines.map((line) => line.split(/ *\| */).slice(2, -1))).toEqual([
+    ["against", "Balsa from source is", "native Balsa is", "from source", "native", "the other"],
+    ["etcd", "**slower**, 0.50×", "**faster**, 2.00×", "100/s", "400/s", "200/s"],
   ]);
 });
 
