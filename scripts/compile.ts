@@ -34,3 +34,7 @@ export function compile({ entry, flags = [], isNative, outfile }: CompileOptions
   if (exitCode !== 0) throw new Error(`${entry} cannot be compiled:\n${output}`);
   return output;
 }
+
+/** Returns the warnings in the output of `compile` that concern the files of a folder. */
+export const findWarnings = (output: string, folder: string): readonly string[] =>
+  output.split("\n\n").filter((text) => text.includes(`at ${folder}/`));

@@ -100,7 +100,7 @@ async function withoutElection(
   cluster: Cluster,
   work: () => Promise<Latencies>,
 ): Promise<Latencies> {
-  // An election that the previous stall caused must be over.
+  // The previous stall may have left the cluster without a leader.
   await cluster.waitUntilWritable();
   await Bun.sleep(REST_MS);
   const term = await cluster.term();

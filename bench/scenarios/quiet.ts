@@ -11,6 +11,8 @@ import { quantile } from "../statistics";
 const SETS: Calls = { call: "set", keys: 10_000, valueBytes: VALUE_BYTES };
 /** Each system gets one call in this time. */
 const CALL_INTERVAL_MS = 200;
+/** etcd syncs again up to this long after a set. */
+const ETCD_SYNC_DELAY_MS = 100;
 /** The sets of a round, and also its gets. */
 const CALLS_PER_ROUND = 40;
 const FIRST_SECONDS = 3;
@@ -46,6 +48,13 @@ async function measureCpu(
   }
 }
 
+/** Divides the interval between the systems, so that no call overlaps etcd's deferred sync. */
+function pauseAfterMs(system: RunningContender, systems: readonly RunningContender[]): number {
+  if (system.name === "etcd") return ETCD_SYNC_DELAY_MS;
+  const others = systems.filter(({ name }) => name !== "etcd").length;
+  return (CALL_INTERVAL_MS - (systems.length - others) * ETCD_SYNC_DELAY_MS) / others;
+}
+
 /** Alternates between the systems call by call. A set of one key is followed by its get. */
 async function measureCalls(
   lab: Lab,
@@ -58,13 +67,12 @@ async function measureCalls(
       systems.map((system) => ({ call, system, latenciesMs: [] as number[] })),
     );
     for (let turn = 0; turn < CALLS_PER_ROUND * share; turn++) {
-      // etcd syncs again up to 100 ms after a set, which must not always delay the same system.
       const order = cells.flatMap((row) => rotatedBothWays(row, turn));
       for (const { call, latenciesMs, system } of order) {
-        await Bun.sleep(CALL_INTERVAL_MS / systems.length);
         const running = system.program.run({ ...SETS, call, keys: 1, callers: 1, count: 1 });
         const { perSecond = 0 } = (await lab.complete(age, system, running)).metrics;
         latenciesMs.push(1_000 / perSecond);
+        await Bun.sleep(pauseAfterMs(system, systems));
       }
     }
     for (const { call, latenciesMs, system } of cells.flat()) {

@@ -20,7 +20,14 @@ const COMPARED_SEEDS = 200;
 
 /** This test needs the native binary. */
 const MIXED_KINDS = "test/cluster/faults/mixed-kinds.test.ts";
-const MALFORMED_INPUT = "test/cluster/faults/malformed-input.test.ts";
+/** What runs on the native binary besides the tests of the guarantees. */
+const NATIVE_TESTS = [
+  MIXED_KINDS,
+  "test/cluster/faults/malformed-input.test.ts",
+  "test/cluster/faults/dev-cluster.test.ts",
+  "test/cluster/faults/s3-backups.test.ts",
+  "test/cluster/install/binary.test.ts",
+];
 
 /** The ending of the files that `npm run test:sweep` runs. */
 const SLOW_TEST = ".slow.test.ts";
@@ -100,13 +107,13 @@ function seedBatch(from: number): Step {
 
 /** Each step compiles what it tests. */
 function nativeSteps(root: string, from: number): readonly Step[] {
-  const files = [...readGuaranteeTests(root), MALFORMED_INPUT, MIXED_KINDS];
+  const files = [...readGuaranteeTests(root), ...NATIVE_TESTS];
   const options = ["--seeds", `${COMPARED_SEEDS}`, "--from", `${from}`, "--compare-native"];
   return [
     {
       name: "native/tests",
       command: ["bun", "scripts/run-tests/on-native.ts", ...files],
-      kind: "requiredTests",
+      kind: "tests",
       timeoutMs: 4 * TIMEOUT_MS,
     },
     {

@@ -45,7 +45,7 @@ export function loadEnvFiles(): void {
   }
 }
 
-/** Returns the arguments and variables with which this executable loads the files and prints them. */
+/** Returns the arguments and variables that make this executable load and print the files. */
 function parserCommand({ NODE_ENV }: Environment): [string[], Environment] {
   const print = "console.write(JSON.stringify(process.env))";
   // BUN_BE_BUN makes the ordinary binary act as the plain runtime.

@@ -20,6 +20,7 @@ const HASH_LENGTH = 16;
 const LAYOUT_WORKER = "elkjs/lib/elk-worker.min.js";
 
 function inSource(page: string, file: string): string {
+  // Tells the native compiler that these files are not needed: a binary embeds the built pages.
   if (IS_NATIVE) throw new Error(`the binary does not contain ${page}/${file}`);
   return join(import.meta.dir, "../../ui", page, file);
 }

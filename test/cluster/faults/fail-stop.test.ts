@@ -1,5 +1,7 @@
-/** A leader stops after a failed sync or a failed assertion (guarantee 5). */
+/** A node stops after a failed sync or a failed assertion (guarantee 5). */
 import { expect, test } from "bun:test";
+import { readdirSync } from "node:fs";
+import { hasPrograms } from "../../support/requirements";
 import { EVENT_MS_MAX } from "../../support/timeouts";
 import { withCluster } from "../harness/cluster";
 import { expectLinearizable } from "../harness/linearizability";
@@ -29,3 +31,28 @@ for (const { fault, reason } of faults) {
       expectLinearizable(history);
     }));
 }
+
+// This needs no code inside the node, so it also tests a binary.
+test.skipIf(!hasPrograms({ strace: "strace" }))("an I/O error from the kernel stops a node", () =>
+  withCluster({}, async (cluster) => {
+    const node = cluster.node(1);
+    await cluster.caughtUp();
+    await node.stop();
+    const logs = readdirSync(node.dataPath(".")).filter((name) => name.startsWith("log-"));
+    node.start([
+      ...["strace", "-D", "-f", "-o", `${cluster.folder}/trace`, "-e", "trace=fdatasync"],
+      ...logs.flatMap((name) => ["-P", node.dataPath(name)]),
+      // Each thread counts its own calls, and the syncs at startup succeed.
+      ...["-e", "inject=fdatasync:error=EIO:when=10"],
+    ]);
+    await cluster.catchesUp(node);
+    const history = await underLoad(cluster, async (load) => {
+      expect(await node.exitCode(EVENT_MS_MAX)).toBe(STOPPED_BY_A_FAULT);
+      expect(node.log()).toMatch(/^balsa: fsync_failed: .*\/log-/m);
+      await load.moreWrites(WRITES_BETWEEN);
+      node.start();
+      await cluster.catchesUp(node);
+    });
+    expectLinearizable(history);
+  }),
+);

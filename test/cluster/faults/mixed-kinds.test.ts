@@ -109,6 +109,7 @@ class MixedLoad {
 async function sendSnapshot(cluster: Cluster, sender: NodeProcess, receiver: NodeProcess) {
   for (let tries = 0; tries < INSTALL_TRIES_MAX; tries++) {
     await lead(cluster, sender);
+    expect(cluster.running).toHaveLength(3);
     await leaveBehind(cluster, receiver);
     const installs = installsOf(receiver);
     const { role, term } = await cluster.self(sender);
@@ -144,6 +145,7 @@ async function runRound(cluster: Cluster, load: MixedLoad): Promise<void> {
   for (const [sender, receiver] of [pair, pair.toReversed()]) {
     await sendSnapshot(cluster, sender, receiver);
     await load.moreTurns(CLIENTS);
+    expect(cluster.running).toHaveLength(3);
     await sender.kill();
     await load.moreTurns(2 * CLIENTS);
     sender.start();

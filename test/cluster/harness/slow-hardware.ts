@@ -47,6 +47,7 @@ export async function withSlowHardware(
   };
   await withCluster(slowed, (cluster) =>
     scenario(cluster, (hardware) => {
+      if (hardware.syncMs && !options.delaysSyncs) throw new Error("syncMs needs delaysSyncs");
       current = hardware;
       setSyncDelay(cluster.folder, hardware.syncMs);
     }),

@@ -7,7 +7,7 @@ import { exitWith } from "../../../src/program/process/exit";
 const F_GETFD = 1;
 
 function onFlushed(error: Error | null): void {
-  assert(error !== null, "the flush has failed");
+  assert(false, error?.message ?? "planted");
 }
 
 process.on("uncaughtException", exitWith);
