@@ -6,6 +6,12 @@ import { EXECUTABLE, LAUNCHER, SOURCE_ENTRY } from "./executable";
 
 export const bash = (script: string): readonly string[] => ["bash", "-c", script, "bash"];
 
+/** With the runtime's settings, a binary does not execute itself again. */
+const env = (variables: Readonly<Record<string, string>>): readonly string[] => [
+  "env",
+  ...Object.entries({ ...RUNTIME_ENV, ...variables }).map((entry) => entry.join("=")),
+];
+
 /**
  * Replaces the launcher, which accepts no settings for the runtime, with Bun and these flags. The
  * node has the launcher's settings and `variables`, which no shell sees. Use this wrapper last.
@@ -14,17 +20,14 @@ const withRuntime = (
   flags: readonly string[],
   variables: Readonly<Record<string, string>> = {},
 ): readonly string[] => {
-  const settings = Object.entries({ ...RUNTIME_ENV, ...variables }).map((entry) => entry.join("="));
-  const command = ["env", ...settings, process.execPath, "--no-env-file", ...flags, SOURCE_ENTRY];
+  const command = [...env(variables), process.execPath, "--no-env-file", ...flags, SOURCE_ENTRY];
   const script = `exec "\${@:1:${command.length}}" "\${@:${command.length + 2}}"`;
   return [...bash(script), ...command];
 };
 
 /** Sets variables that the launcher would remove or be affected by. Use this wrapper last. */
 export const withVariables = (variables: Readonly<Record<string, string>>): readonly string[] =>
-  EXECUTABLE === LAUNCHER
-    ? withRuntime([], variables)
-    : ["env", ...Object.entries(variables).map((entry) => entry.join("="))];
+  EXECUTABLE === LAUNCHER ? withRuntime([], variables) : env(variables);
 
 /** Loads `file` into the node before it starts. Such a node always runs from source. */
 export const preloading = (
