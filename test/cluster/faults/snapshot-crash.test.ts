@@ -44,6 +44,8 @@ class Counter {
   /** Increments while the node runs and every outcome is known. */
   async countOn(node: NodeProcess): Promise<void> {
     const client = new ApiClient(node.apiPort);
+    // A write that reaches the startup probes' server as it closes would have an unknown outcome.
+    while (node.isRunning && !(await client.isReady()).ok) await pause(RETRY_PAUSE_MS);
     while (node.isRunning) {
       const reply = await client.set(this.key, { count: this.count + 1, FILLER });
       if (reply.ok) this.count++;
