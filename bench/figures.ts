@@ -39,6 +39,7 @@ const TITLES: Readonly<Record<MetricName, string>> = {
   instanceCpuUs: "server CPU per instance",
   instanceKiB: "memory per instance",
   reachMs: "time until all are current",
+  elections: "elections in all passes",
 };
 
 const OWN_CLIENT: Columns = { Balsa: "balsa", native: "native" };
@@ -175,6 +176,7 @@ export const TABLES: readonly Table[] = [
       ...rows(["a fleet at rest"], ["instanceKiB"], ON_ETCD),
       ...rows(["one change"], ["reachMs"], ON_ETCD),
       ...rows(["a resume after a gap"], ["instanceCpuUs", "reachMs"], ON_ETCD),
+      ...rows(["a fleet"], ["elections"], ON_ETCD),
     ],
     headlines: [
       "a fleet rests for 1 s: server CPU per instance",

@@ -46,6 +46,7 @@ export const UNITS = {
   instanceCpuUs: " µs",
   instanceKiB: " KiB",
   reachMs: " ms",
+  elections: "",
 } as const;
 export type MetricName = keyof typeof UNITS;
 export type Metrics = Readonly<Partial<Record<MetricName, number>>>;

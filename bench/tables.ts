@@ -68,6 +68,11 @@ function formatMedian(samples: readonly Sample[], row: Row, column: Column): str
   return values.length === 0 ? "" : formatValue(median(values)) + UNITS[row.metric];
 }
 
+function formatTotal(samples: readonly Sample[], row: Row, column: Column): string {
+  const values = [...valuesOf(samples, row, column).values()];
+  return values.length === 0 ? "" : `${values.reduce((sum, value) => sum + value)}`;
+}
+
 /** Returns the cells of each row that has been measured on Balsa and on `peer`. */
 function formatRows(
   samples: readonly Sample[],
@@ -77,6 +82,10 @@ function formatRows(
   return rows.flatMap((row) => {
     const ratios = KINDS.map((kind) => pairedRatio(samples, row, kind, peer));
     if (ratios.every((ratio) => ratio === null)) return [];
+    // A median would hide rare events, and a count of zero has no ratio.
+    if (row.metric === "elections") {
+      return [[row.label, ...[...KINDS, peer].map((column) => formatTotal(samples, row, column))]];
+    }
     const medians = [...KINDS, peer].map((column) => formatMedian(samples, row, column));
     return [[row.label, ...medians, ...ratios.map((ratio) => (ratio ? formatRatio(ratio) : ""))]];
   });

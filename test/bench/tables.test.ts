@@ -90,3 +90,12 @@ test("a second run agrees only if its median ratio is within the published sprea
   expect(compare(run(1, 1.4, 2)).table).toMatch(/2\.00× \(1\.50–3\.00\) \| 1\.40× .* NO \|/);
   expect(compare([]).agrees).toBe(false);
 });
+
+test("shows the total of elections, so that a single one is visible", () => {
+  const counts = (system: SystemName, values: readonly number[]): Sample[] =>
+    values.map((elections, pass) => ({ load, system, pass, round: 0, metrics: { elections } }));
+  const samples = [...counts("balsa", [0, 1, 0]), ...counts("etcd", [0, 0, 0])];
+  expect(formatTable(samples, [{ ...row, metric: "elections" }])).toEndWith(
+    "| sets |     1 |    0 |",
+  );
+});
