@@ -116,12 +116,13 @@ export class ByteReader {
     }
   }
 
-  /** Reads a varint of up to 64 bits. Returns a `bigint` if it has more than 49 bits. */
+  /** Reads a varint of up to 64 bits. Returns a `bigint` if it has more than 53 bits. */
   longVarint(): number | bigint {
     let last = this.position;
     while ((this.bytes[last] ?? 0) >= 0x80) last++;
     const length = last + 1 - this.position;
-    if (length <= 7) return this.varint();
+    // Most lease IDs have 53 bits, and a `bigint` would slow down every read of their keys.
+    if (length <= 7 || (length === 8 && (this.bytes[last] ?? 0) < 0x10)) return this.varint();
     if (length > 10) this.fail("a varint is too long");
     let value = 0n;
     for (const first = this.skip(length); last >= first; last--) {

@@ -124,3 +124,18 @@ test("native and portable copyBytes produce the same bytes", () => {
     expect(target).toEqual(new Uint8Array([0, 0, 255, 128, 7]));
   }
 });
+
+test("a long varint is read as a number exactly if that is safe", () => {
+  for (const value of [
+    0,
+    2 ** 49 - 1,
+    2 ** 49,
+    2 ** 53 - 1,
+    2n ** 53n,
+    2n ** 56n,
+    2n ** 64n - 1n,
+  ]) {
+    const reader = new ByteReader("a test", new ByteWriter().longVarint(value).u8(7).take());
+    expect([reader.longVarint(), reader.u8()]).toEqual([value, 7]);
+  }
+});
