@@ -52,7 +52,7 @@ async function readCommandTree(root: string, modules: Modules): Promise<Command>
   const node = { serveFlags: modules.FLAGS, recoverFlags: modules.RECOVER_FLAGS };
   const terminal = { printError: console.error };
   try {
-    await modules.runCommandLine([], Object({ node, terminal, version: "0" }));
+    await modules.runCommandLine([], Object({ node, terminal, version: "0", versionLine: "0" }));
   } finally {
     prototype.parseAsync = parseAsync;
   }
