@@ -15,20 +15,14 @@ test("the pages show the published results", async () => {
   for (const [path, text] of pages) expect(readFileSync(path, "utf8")).toBe(text);
 });
 
-test("the published results fill every cell of their scenarios' tables", () => {
+test("the published results fill every cell of the tables", () => {
   const measured = published.samples.flatMap(({ load, metrics, system }) =>
     Object.keys(metrics).map((metric) => `${load}/${system}/${metric}`),
   );
   for (const table of TABLES) expect(headlineRows(table)).toHaveLength(table.headlines.length);
-  const missing = SCENARIO_NAMES.filter((name) => !published.scenarios.includes(name));
-  const tables = TABLES.filter(({ id }) => !missing.some((name) => name === id));
-  // A run has the native binary in all cells or in none.
-  const hasNative = published.samples.some(({ system }) => system === "native");
-  const cells = [...tables.flatMap(({ rows }) => rows), ...SUMMARY_ROWS].flatMap(
+  const cells = [...TABLES.flatMap(({ rows }) => rows), ...SUMMARY_ROWS].flatMap(
     ({ columns, load, metric }) =>
-      Object.entries(columns)
-        .filter(([column]) => hasNative || column !== "native")
-        .map(([, system]) => `${load}/${system}/${metric}`),
+      Object.values(columns).map((system) => `${load}/${system}/${metric}`),
   );
   expect(cells.filter((cell) => !measured.includes(cell))).toEqual([]);
 });
