@@ -1,4 +1,4 @@
-/** The only place where tests depend on how a node holds its internals. */
+/** Gives tests the internals of a node, so that they need not know how it holds them. */
 
 import type { NodeParts } from "../../src/actors/node-parts";
 import type { RaftActor } from "../../src/actors/raft/raft.actor";

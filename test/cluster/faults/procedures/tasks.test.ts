@@ -1,7 +1,9 @@
 /** The everyday tasks of the operations pages, with their own commands and the output they show. */
-import { expect } from "bun:test";
+import { describe, expect } from "bun:test";
+import { hasPrograms } from "../../../support/requirements";
 import { EVENT_MS_MAX } from "../../../support/timeouts";
 import { eventually } from "../../harness/deadline";
+import { rclone, withS3Server } from "../../harness/s3-servers";
 import { apiOf, found, procedure, read, start } from "./named-cluster";
 import { section } from "./operator";
 
@@ -65,6 +67,28 @@ procedure("turning on TLS, and renewing the certificates", async (operator) => {
   await operator.logs("a", "loaded a new certificate");
 });
 
+describe.skipIf(!hasPrograms({ rclone: "rclone" }, "conda-forge"))("with an S3 server", () => {
+  procedure("scheduling and verifying backups", (operator) =>
+    withS3Server(rclone, async () => {
+      const s3 = section("backup.md#S3");
+      // Only the values are the test server's, so a variable that the page omits stays unset.
+      const inherited = Object.keys(process.env).filter((name) => name.startsWith("S3_"));
+      const exported = s3
+        .block("export ")
+        .replace(/(\w+)=(\S+)/g, (_, name, value) => `${name}=${process.env[name] ?? value}`);
+      const setup = `unset ${inherited.join(" ")}\n${exported}`;
+      const command = (part: string) => s3.command(part).replace("my-bucket", "backups");
+      for (const name of "abc") {
+        const serve = command("balsa serve").replace("--name a", `--name ${name}`);
+        operator.start(name, serve.replace(apiOf("a"), apiOf(name)), setup);
+      }
+      await operator.client(apiOf("a")).set("key", "kept");
+      const verify = () => operator.run(`${setup}\n${command("backup verify")}`);
+      expect(await eventually("a backup", EVENT_MS_MAX, verify)).toMatch(/\.backup restores /);
+    }),
+  );
+});
+
 procedure("leadership returns to the main site", async (operator) => {
   const steps = section("sites.md#Keep the leader near your applications");
   const apis = { a: apiOf("a"), b: apiOf("b"), c: "10.0.1.1:8080" };
@@ -122,8 +146,10 @@ procedure("a copy in a second site takes over, and the cluster moves back", asyn
     operator.start(name, own("serve --name").replace(apiOf("a"), apiOf(name)));
   }
   await operator.settled(apiOf("a"), "abcdef");
+  await operator.run(back.command("balsa transfer"));
+  const { leader_id } = await operator.settled(apiOf("a"), "abcdef");
   await operator.run(back.command("members remove"));
-  await operator.settled(apiOf("a"), "abc");
+  expect(await operator.settled(apiOf("a"), "abc")).toMatchObject({ leader_id });
   await operator.stop("def");
   await operator.run(back.command("mv data/copy"));
   await operator.run(back.command("members add"));
