@@ -1,4 +1,4 @@
-/** The whole cycle of backups against the S3 servers that docs/operations/backup.md names. */
+/** The whole cycle of backups against the S3 servers that docs/reference/platforms.md names. */
 import { expect, test } from "bun:test";
 import { hasPrograms } from "../../support/requirements";
 import { seededRandom } from "../../support/seeded-random";

@@ -147,9 +147,12 @@ procedure("a copy in a second site takes over, and the cluster moves back", asyn
   }
   await operator.settled(apiOf("a"), "abcdef");
   await operator.run(back.command("balsa transfer"));
-  const { leader_id } = await operator.settled(apiOf("a"), "abcdef");
+  const leadership = async () => (await operator.run("balsa status")).split(";")[0];
+  const before = await leadership();
+  expect(before).toStartWith("Node a leads in term");
   await operator.run(back.command("members remove"));
-  expect(await operator.settled(apiOf("a"), "abc")).toMatchObject({ leader_id });
+  await operator.settled(apiOf("a"), "abc");
+  expect(await leadership()).toBe(before);
   await operator.stop("def");
   await operator.run(back.command("mv data/copy"));
   await operator.run(back.command("members add"));
