@@ -223,8 +223,12 @@ export class Calls {
       }
       if (!retries.recordFailure(result)) throw retries.finalError(result);
       this.endpoints.failOver(current);
-      const hasTime = await this.backOff(call, retries, result, deadline);
-      if (!hasTime) throw retries.finalError(result, this.runtime.nowMs() - deadline.startedAtMs);
+      if (await this.backOff(call, retries, result, deadline)) continue;
+      // The first attempt gets the most time. After a whole round, the next call would spend it on
+      // the same silent node, and again leave too little for the others.
+      const silent = retries.silentFirstEndpoint();
+      if (silent !== null) this.endpoints.failOver(silent);
+      throw retries.finalError(result, this.runtime.nowMs() - deadline.startedAtMs);
     }
   }
 

@@ -83,6 +83,12 @@ export class RetryState {
     return this.byEndpoint?.get(endpoint)?.code === "timeout" ? 2 ** this.timeouts : 1;
   }
 
+  /** Returns the endpoint that was tried first, if its response did not arrive. */
+  silentFirstEndpoint(): string | null {
+    const [first] = this.byEndpoint?.values() ?? [];
+    return first?.code === "no_answer" ? first.facts.endpoint : null;
+  }
+
   /** Records a failed attempt and returns whether to retry. */
   recordFailure(failure: ClientError): boolean {
     const { endpoint, outcome, retryable } = failure.facts;

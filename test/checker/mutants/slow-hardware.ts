@@ -20,6 +20,7 @@ import {
   drawPreVoteTimeout,
 } from "../../../src/machines/raft/policy/election-delay";
 import { membersOf, type NodeId } from "../../../src/model/types";
+import { endpointOf } from "../../../src/simulation/clients/client-network";
 import type { SimulatedNode } from "../../../src/simulation/node/node";
 import { inspect } from "../../support/inspect";
 import {
@@ -182,6 +183,21 @@ const longCall = onSlowHardware({ syncMs: 5000 }, 3, ({ demand, run }) => {
     isWritten = true;
   });
   demand(PROGRESS, () => isWritten, timeoutMs);
+});
+
+/** Only the first attempt of a call is long enough, and the first endpoint drops all packets. */
+const shortCalls = onSlowHardware({ roundTripMs: 450 }, 3, ({ demand, kit, run }) => {
+  const timeoutMs = 1500;
+  const leader = kit.leader();
+  const [silent, other] = kit.others(leader);
+  let hasRead = false;
+  run.programs.start("reader", async (host) => {
+    host.cut(silent);
+    const endpoints = [silent, leader, other].map(endpointOf);
+    const client = host.createClient({ endpoints, timeoutMs });
+    while (!hasRead) hasRead = (await client.page().catch(run.programs.tolerate)) !== null;
+  });
+  demand(PROGRESS, () => hasRead, 5 * timeoutMs);
 });
 
 /** The lease must outlive its TTL while other writes keep the disks busy. */
@@ -440,6 +456,19 @@ export const slowHardwareMutants: readonly Mutant[] = [
       }),
     ],
     script: longCall,
+  },
+  {
+    id: "calls-start-at-silent-node",
+    bug: "Every short call starts at the same silent node, and leaves the others too little time.",
+    source: "Balsa 0.7.0",
+    caughtBy: [PROGRESS],
+    patches: (countCall) => [
+      replace(RetryState.prototype, "silentFirstEndpoint", () => () => {
+        countCall();
+        return null;
+      }),
+    ],
+    script: shortCalls,
   },
   {
     id: "pre-votes-as-late-votes",
