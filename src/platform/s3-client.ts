@@ -4,6 +4,7 @@
  */
 import { createHash } from "node:crypto";
 import { setTimeout } from "node:timers/promises";
+import { findProxy } from "../base/proxy";
 import { trackRequest } from "./outside/dependency";
 import { fetchOutside } from "./outside/fetch";
 
@@ -113,8 +114,10 @@ export class S3Client {
       // A redirect would send the session token and the backup to another host.
       .then((headers) => fetchOutside(url, { body, headers, method, redirect: "manual", signal }))
       .catch((error: NodeJS.ErrnoException) => {
-        if (signal.aborted) throw new S3Error("Timeout", `${url.origin} has not responded`);
-        const detail = `the request to ${url.origin} failed: ${error.message}`;
+        // The URL of the proxy may hold a password.
+        const via = findProxy(process.env, url.href) ? " through the environment's proxy" : "";
+        if (signal.aborted) throw new S3Error("Timeout", `${url.origin} has not responded${via}`);
+        const detail = `the request to ${url.origin}${via} failed: ${error.message}`;
         throw new S3Error(error.code ?? error.name, detail, true);
       })
       .finally(() => clearTimeout(timer));

@@ -36,7 +36,7 @@ async function fetchOnce(url: URL, init: Init): Promise<Response> {
   const next = proxy === null ? url : URL.parse(proxy.includes("://") ? proxy : `http://${proxy}`);
   if (next === null) throw invalidProxy();
   if (isIP(next.hostname) !== 0 || next.hostname.startsWith("[")) {
-    return fetch(url, proxy === null ? init : { ...init, proxy: next.href });
+    return fetch(url, { ...init, proxy: proxy === null ? false : next.href });
   }
   // Bun verifies a proxy's certificate against its URL, so it must look up that name itself. That
   // happens in the pool, and therefore only after a lookup has just succeeded.

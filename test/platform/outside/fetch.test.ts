@@ -54,6 +54,19 @@ test("leaves the server's name to the proxy of the environment", async () => {
   expect(stdout).toContain("s3.invalid/a");
 });
 
+test.each(["127.0.0.1", "localhost"])("reaches %s without the proxy", async (host) => {
+  using server = serve();
+  using proxy = Bun.serve({ hostname: "127.0.0.1", port: 0, fetch: () => new Response("proxy") });
+  const url = `http://${host}:${server.port}/a`;
+  const program = `
+    import { fetchOutside } from "./src/platform/outside/fetch";
+    const { signal } = new AbortController();
+    console.log(await (await fetchOutside(new URL("${url}"), { signal })).text());`;
+  const env = { http_proxy: proxy.url.origin };
+  const { stdout } = await runProgram([process.execPath, "-e", program], { cwd: projectRoot, env });
+  expect(stdout).toContain(url);
+});
+
 test("sends unencoded credentials to the proxy, and never prints them", async () => {
   using proxy = Bun.serve({
     hostname: "127.0.0.1",
