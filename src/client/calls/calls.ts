@@ -224,10 +224,10 @@ export class Calls {
       if (!retries.recordFailure(result)) throw retries.finalError(result);
       this.endpoints.failOver(current);
       if (await this.backOff(call, retries, result, deadline)) continue;
-      // The first attempt gets the most time. After a whole round, the next call would spend it on
-      // the same silent node, and again leave too little for the others.
-      const silent = retries.silentFirstEndpoint();
-      if (silent !== null) this.endpoints.failOver(silent);
+      // Only the first attempt may be long enough, so each endpoint must get it in turn. Otherwise
+      // every call could make a whole round, and start at the same unresponsive node again.
+      const second = retries.secondEndpoint();
+      if (second !== null) this.endpoints.moveTo(second);
       throw retries.finalError(result, this.runtime.nowMs() - deadline.startedAtMs);
     }
   }

@@ -83,10 +83,10 @@ export class RetryState {
     return this.byEndpoint?.get(endpoint)?.code === "timeout" ? 2 ** this.timeouts : 1;
   }
 
-  /** Returns the endpoint that was tried first, if its response did not arrive. */
-  silentFirstEndpoint(): string | null {
-    const [first] = this.byEndpoint?.values() ?? [];
-    return first?.code === "no_answer" ? first.facts.endpoint : null;
+  /** Returns the endpoint to which the call first failed over, if that one has failed too. */
+  secondEndpoint(): string | null {
+    const [, second = null] = this.byEndpoint?.keys() ?? [];
+    return second;
   }
 
   /** Records a failed attempt and returns whether to retry. */

@@ -189,7 +189,7 @@ const longCall = onSlowHardware({ syncMs: 5000 }, 3, ({ demand, run }) => {
 const shortCalls = onSlowHardware({ roundTripMs: 450 }, 3, ({ demand, kit, run }) => {
   const timeoutMs = 1500;
   const leader = kit.leader();
-  const [silent, other] = kit.others(leader);
+  const [silent = leader, other = leader] = kit.others(leader);
   let hasRead = false;
   run.programs.start("reader", async (host) => {
     host.cut(silent);
@@ -463,7 +463,7 @@ export const slowHardwareMutants: readonly Mutant[] = [
     source: "Balsa 0.7.0",
     caughtBy: [PROGRESS],
     patches: (countCall) => [
-      replace(RetryState.prototype, "silentFirstEndpoint", () => () => {
+      replace(RetryState.prototype, "secondEndpoint", () => () => {
         countCall();
         return null;
       }),

@@ -159,3 +159,21 @@ test("after one slow node, a watch gives the next one more time", async () => {
   expect(limitsMs).toEqual([1800, expect.any(Number)]);
   expect(limitsMs[1]).toBeGreaterThan(4000);
 });
+
+test.each(["hangs", "responds 503 slowly"])(
+  "calls that run out of time start at each endpoint in turn if every node %s",
+  async (failure) => {
+    for (const timeoutMs of [700, 1000, 1500, 2500]) {
+      const endpoints = [A, B, "http://c:3", "http://d:4"];
+      const { client, contactedNodes, network } = createClientFor(...endpoints);
+      for (const endpoint of endpoints) {
+        network.script(endpoint, ...Array(10).fill(FAILURES[failure](network)));
+      }
+      for (const endpoint of endpoints) {
+        const { length } = contactedNodes();
+        await expect(network.settle(client.page({ timeoutMs }))).rejects.toThrow();
+        expect(contactedNodes()[length]).toBe(endpoint);
+      }
+    }
+  },
+);
