@@ -35,8 +35,6 @@ class Port implements Endpoint, StreamOwner {
   accept: Accept | null = null;
   /** Addresses of its peers. */
   peers: ReadonlyMap<NodeId, Address> = new Map();
-  /** The last dial to each address. */
-  readonly dialled = new Map<Address, StreamConnection>();
   /** The last dial that each peer has accepted. A replaced member has its successor's address. */
   readonly opened = new Map<NodeId, StreamConnection>();
 
@@ -87,11 +85,10 @@ export class StreamNetwork extends SimulatedNetwork<Port> implements Wire {
 
   /** Resets both ends or only one. In the latter case, the other is half-open until it writes. */
   reset(from: NodeId, to: NodeId): void {
-    const connection = this.#lastDial(this.endpoints.get(from), to);
-    if (!connection) return;
-    const { acceptor, dialler, random } = connection;
-    for (const end of random.pick([[dialler, acceptor], [dialler], [acceptor]])) {
-      if (end) this.happenTo(end.process, () => end.fail("connection reset"));
+    for (const { acceptor, dialler, random } of this.#dialsOf(from, to)) {
+      for (const end of random.pick([[dialler, acceptor], [dialler], [acceptor]])) {
+        if (end) this.happenTo(end.process, () => end.fail("connection reset"));
+      }
     }
   }
 
@@ -181,7 +178,6 @@ export class StreamNetwork extends SimulatedNetwork<Port> implements Wire {
     const connection = new StreamConnection(++this.#dials, port, address, random);
     connection.dialler.handlers = handlers;
     this.#connections.add(connection);
-    port.dialled.set(address, connection);
     this.#reachIn(this.#delayMs(connection, to), connection);
     return connection.dialler;
   }
@@ -226,8 +222,13 @@ export class StreamNetwork extends SimulatedNetwork<Port> implements Wire {
     return Math.max(delayMs, this.clogMs(dialler.id, to));
   }
 
-  #lastDial(port: Port | undefined, to: NodeId): StreamConnection | undefined {
-    return port?.dialled.get(port.peers.get(to) ?? "");
+  /** Returns the unfinished connections that a node has dialled to a peer: links and inquiries. */
+  #dialsOf(from: NodeId, to: NodeId): readonly StreamConnection[] {
+    const port = this.endpoints.get(from);
+    return [...this.#connections].filter(
+      ({ address, dialler, isOver }) =>
+        !isOver && dialler.holder === port && address === port.peers.get(to),
+    );
   }
 
   #randomOf(from: NodeId, to: NodeId): Seeded {

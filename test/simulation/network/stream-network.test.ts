@@ -100,6 +100,21 @@ describe("the stream network", () => {
     }
   });
 
+  test.each([0, 100])("resets a link %d ms after an inquiry to the same address", (ms) => {
+    const { network, one, run } = pair();
+    const link = network.linkOf(ONE, TWO);
+    const peer = { name: "node-2", address: network.addressOf(TWO) };
+    const self = { name: "node-1", address: network.addressOf(ONE) };
+    one.transport.inquire(peer, { kind: "state", ...self }, () => {});
+    run(ms);
+    expect(network.linkOf(ONE, TWO)).toBe(link);
+    network.reset(ONE, TWO);
+    expect(run(5000).filter((line) => line.includes("loses"))).toEqual([
+      "1 loses 2: connection reset",
+    ]);
+    expect(network.linkOf(ONE, TWO)).not.toBeNull();
+  });
+
   test("buffers bytes and connections for a paused process", () => {
     const { clock, network, one, run, two } = pair();
     two.process.pause();
