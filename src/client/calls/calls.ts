@@ -37,6 +37,7 @@ import {
 import { LongRequests } from "../subscriptions/shared-streams";
 import { Backoffs } from "./backoffs";
 import { chooseDuplex, chooseTransport } from "./choose-transport";
+import { Failover } from "./failover";
 import { LeaderSearch } from "./leader-search";
 import { describeUnsupportedCall, PerRequest } from "./per-request";
 import { isNodeFailure, isUnanswered, RetryState } from "./retry-state";
@@ -190,13 +191,16 @@ export class Calls {
     const { attempts, batches, leaderSearch } = this.senders;
     let tried = retries.describeAttempt(this.endpoints.current);
     let sentAtMs = deadline.startedAtMs;
+    let attemptMs = 0;
+    let failover: Failover | undefined;
     const plan = (hasWaited: boolean) => {
-      const { current } = this.endpoints;
+      const current = failover?.next ?? this.endpoints.current;
       tried = retries.describeAttempt(current, this.proxyOf(current));
       sentAtMs = this.runtime.nowMs();
       const remainingMs = deadline.endsAtMs - sentAtMs;
       const factor = retries.timeoutFactorOf(current);
-      return { attemptMs: this.attemptTimeoutMs(call, remainingMs, hasWaited, factor), tried };
+      attemptMs = this.attemptTimeoutMs(call, remainingMs, hasWaited, factor);
+      return { attemptMs, tried };
     };
     for (;;) {
       if (call.probe !== undefined) await this.moveToHealthyNode(call.probe, retries, deadline);
@@ -207,6 +211,7 @@ export class Calls {
       if (result === null) throw errorWhileQueued(retries, tried, deadline);
       const { endpoint: current } = tried;
       if (!isClientError(result)) {
+        failover?.onSucceeded(current);
         if (!isRead) leaderSearch.onWritten(current);
         return result;
       }
@@ -216,19 +221,19 @@ export class Calls {
         throw errorWhileQueued(retries, tried, deadline);
       }
       if (isUnanswered(result)) this.cluster.markUnreachable(current);
-      // Even if this call cannot be repeated, the next one starts at another endpoint.
-      const isUnusable = isNodeFailure(result) || result.code === "wrong_cluster";
-      if (isUnusable || this.wasAbortedAsSlow(result, sentAtMs, deadline)) {
-        this.endpoints.failOver(current);
+      if (!retries.recordFailure(result)) {
+        // Although this call cannot be repeated, the next one starts at another endpoint.
+        const isUnusable = isNodeFailure(result) || result.code === "wrong_cluster";
+        if (isUnusable || this.wasAbortedAsSlow(result, sentAtMs, deadline)) {
+          this.endpoints.failOver(current);
+        }
+        throw retries.finalError(result);
       }
-      if (!retries.recordFailure(result)) throw retries.finalError(result);
-      this.endpoints.failOver(current);
-      if (await this.backOff(call, retries, result, deadline)) continue;
-      // Only the first attempt may be long enough, so each endpoint must get it in turn. Otherwise
-      // every call could make a whole round, and start at the same unresponsive node again.
-      const second = retries.secondEndpoint();
-      if (second !== null) this.endpoints.moveTo(second);
-      throw retries.finalError(result, this.runtime.nowMs() - deadline.startedAtMs);
+      // A call with a probe never moves alone, because the probe selects the client's endpoint.
+      failover ??= new Failover(this.endpoints, call.probe === undefined ? attemptMs : 0);
+      failover.onFailed(current, attemptMs);
+      const hasTime = await this.backOff(call, retries, result, deadline);
+      if (!hasTime) throw retries.finalError(result, this.runtime.nowMs() - deadline.startedAtMs);
     }
   }
 

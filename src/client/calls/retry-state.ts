@@ -83,12 +83,6 @@ export class RetryState {
     return this.byEndpoint?.get(endpoint)?.code === "timeout" ? 2 ** this.timeouts : 1;
   }
 
-  /** Returns the endpoint to which the call first failed over, if that one has failed too. */
-  secondEndpoint(): string | null {
-    const [, second = null] = this.byEndpoint?.keys() ?? [];
-    return second;
-  }
-
   /** Records a failed attempt and returns whether to retry. */
   recordFailure(failure: ClientError): boolean {
     const { endpoint, outcome, retryable } = failure.facts;

@@ -5,6 +5,7 @@ import { Roster } from "../../../src/actors/enrollment/roster";
 import { ProgressMonitor } from "../../../src/actors/health/progress-monitor";
 import { defaultLimits } from "../../../src/actors/limits";
 import { RaftNode } from "../../../src/actors/raft-node";
+import { Failover } from "../../../src/client/calls/failover";
 import { RetryState } from "../../../src/client/calls/retry-state";
 import { Leases } from "../../../src/client/coordination/leases";
 import { Lease } from "../../../src/client/coordination/renewed-lease";
@@ -463,10 +464,15 @@ export const slowHardwareMutants: readonly Mutant[] = [
     source: "Balsa 0.7.0",
     caughtBy: [PROGRESS],
     patches: (countCall) => [
-      replace(RetryState.prototype, "secondEndpoint", () => () => {
-        countCall();
-        return null;
-      }),
+      replace<Failover["onFailed"]>(
+        Failover.prototype,
+        "onFailed",
+        (original) =>
+          function (this: Failover, endpoint) {
+            countCall();
+            original.call(this, endpoint, Number.POSITIVE_INFINITY);
+          },
+      ),
     ],
     script: shortCalls,
   },

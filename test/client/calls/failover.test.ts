@@ -2,7 +2,7 @@
 import { describe, expect, test } from "bun:test";
 import { createClient } from "../../../src/client";
 import { FakeNetwork } from "../fake-network";
-import { A, B, createClientFor, respondWith } from "../three-endpoints";
+import { A, B, C, createClientFor, respondWith } from "../three-endpoints";
 
 const timedOut = respondWith(504, "timeout", { outcome: "unknown" });
 const timeoutOf = (request) =>
@@ -164,7 +164,7 @@ test.each(["hangs", "responds 503 slowly"])(
   "calls that run out of time start at each endpoint in turn if every node %s",
   async (failure) => {
     for (const timeoutMs of [700, 1000, 1500, 2500]) {
-      const endpoints = [A, B, "http://c:3", "http://d:4"];
+      const endpoints = [A, B, C, "http://d:4"];
       const { client, contactedNodes, network } = createClientFor(...endpoints);
       for (const endpoint of endpoints) {
         network.script(endpoint, ...Array(10).fill(FAILURES[failure](network)));
@@ -177,3 +177,30 @@ test.each(["hangs", "responds 503 slowly"])(
     }
   },
 );
+
+test.each(["SH", "SHS", "SHSHH", "SSHHH"])(
+  "overlapping short calls settle on a healthy, distant node (H) among silent ones (S): %s",
+  async (layout) => {
+    const endpoints = [...layout].map((_, position) => `http://node-${position}:1`);
+    const { client, network } = createClientFor(...endpoints);
+    const page = await network.backend.api.handle(new Request("http://localhost/v1/kv"));
+    const body = await page.text();
+    const distant = () => network.passes(450).then(() => new Response(body, page));
+    for (const [position, endpoint] of endpoints.entries()) {
+      network.script(endpoint, layout[position] === "S" ? "frozen" : distant);
+    }
+    const calls = Array.from({ length: 10 }, (_, call) =>
+      network.passes(call * 700).then(() => client.page({ timeoutMs: 1500 })),
+    );
+    const results = await network.settle(Promise.allSettled(calls));
+    expect(results.slice(4).map(({ status }) => status)).toEqual(Array(6).fill("fulfilled"));
+  },
+);
+
+test("the next call starts where a shortened retry has succeeded", async () => {
+  const { client, contactedNodes, network } = createClientFor(A, B, C);
+  for (const endpoint of [A, B]) network.script(endpoint, "frozen");
+  await network.settle(client.page({ timeoutMs: 1500 }));
+  await network.settle(client.page({ timeoutMs: 1500 }));
+  expect(contactedNodes()).toEqual([A, B, C, C]);
+});
