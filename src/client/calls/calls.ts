@@ -229,8 +229,9 @@ export class Calls {
         }
         throw retries.finalError(result);
       }
-      // A call with a probe never moves alone, because the probe selects the client's endpoint.
-      failover ??= new Failover(this.endpoints, call.probe === undefined ? attemptMs : 0);
+      // A long call does not split its time, and a probe selects the endpoint of all calls.
+      const mayMoveAlone = !call.isLong && call.probe === undefined;
+      failover ??= new Failover(this.endpoints, mayMoveAlone ? attemptMs : 0);
       failover.onFailed(current, attemptMs);
       const hasTime = await this.backOff(call, retries, result, deadline);
       if (!hasTime) throw retries.finalError(result, this.runtime.nowMs() - deadline.startedAtMs);
