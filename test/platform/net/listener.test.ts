@@ -39,18 +39,34 @@ function open({ credentials = { cert, key }, acceptsPlain = false, ...options } 
 const get = (url, tls = {}) => fetch(url, { tls, keepalive: false }).then((reply) => reply.text());
 const http2 = () => ({ onData() {}, onDrain() {}, onClose() {} });
 
-/** The bytes that the kernel queues in the listener's own sockets, including those of its relay. */
-function queuedBytes(port: number, serverPort: number): number {
+/** The values of the columns `st` and `tr` in `/proc/net/tcp`. */
+const ESTABLISHED = 1;
+const ZERO_WINDOW_TIMER = 4;
+
+/**
+ * The bytes that the kernel queues in the listener's sockets, including those of its relay.
+ * Null until each sender's window is closed, because a send queue also counts bytes in flight.
+ */
+function queuedBytesOnceBlocked(port: number, serverPort: number): number | null {
   const lines = readFileSync("/proc/net/tcp", "utf8").trim().split("\n").slice(1);
-  return lines.reduce((sum, line) => {
-    const fields = line
+  const sockets = lines.flatMap((line) => {
+    const [, , local, , remote, state, unsent, unread, timer] = line
       .trim()
       .split(/[\s:]+/)
       .map((field) => Number.parseInt(field, 16));
-    const [, , local, , remote, , unsent, unread] = fields;
-    const isOwn = local === port || (port !== serverPort && [local, remote].includes(serverPort));
-    return isOwn ? sum + unsent + unread : sum;
-  }, 0);
+    return state === ESTABLISHED ? [{ local, remote, timer, bytes: unsent + unread }] : [];
+  });
+  const blockedOn = (from) =>
+    sockets.find(({ local, timer }) => local === from && timer === ZERO_WINDOW_TIMER);
+  const own = [blockedOn(port)];
+  if (port !== serverPort) {
+    const server = blockedOn(serverPort);
+    const relay = sockets.find(
+      (each) => each.local === server?.remote && each.remote === serverPort,
+    );
+    own.push(server, relay);
+  }
+  return own.includes(undefined) ? null : own.reduce((sum, { bytes }) => sum + bytes, 0);
 }
 
 test("a port that verifies client certificates holds a third of the connections", () => {
@@ -105,13 +121,8 @@ describe.each([
         if (received > body.length / 4) socket.pause();
       });
       socket.write("GET / HTTP/1.1\r\nHost: test\r\n\r\n");
-      let queued = 0;
-      await until(
-        () => {
-          const before = queued;
-          queued = queuedBytes(port, listener.server.port);
-          return socket.isPaused() && queued > 0 && queued === before;
-        },
+      const queued = await until(
+        () => socket.isPaused() && queuedBytesOnceBlocked(port, listener.server.port),
         { intervalMs: 50 },
       );
       socket.destroy();
