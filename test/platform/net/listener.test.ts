@@ -6,6 +6,7 @@ import { connect as connectTls } from "node:tls";
 import { connectionsMax, listen } from "../../../src/platform/net/listener";
 import { Relay } from "../../../src/platform/net/relay";
 import { credentialsOf, ours, theirs } from "../../support/certificates";
+import { recordClientHello } from "../../support/client-hello";
 import { until } from "../../support/until";
 
 const HOST = "127.0.0.1";
@@ -167,6 +168,34 @@ describe("client certificates", () => {
     const { listener } = open({ credentials });
     await expect(get(`http://${listener.address}`)).rejects.toThrow();
     expect((await fetch(`http://${HOST}:${listener.server.port}`)).status).toBe(403);
+  });
+
+  test.each(["GET / HTTP/1.1\r\n\r\n", "DELETE / HTTP/1.1\r\n\r\n", "\n"])(
+    "the plaintext %j closes the connection without a response",
+    async (text) => {
+      const { port } = open({ credentials, fetchUnverified: () => new Response() });
+      const socket = connect(port, HOST).on("error", () => {});
+      socket.resume().write(text);
+      await until(() => socket.destroyed);
+      expect(socket.bytesRead).toBe(0);
+    },
+  );
+
+  test("simultaneous handshakes are spread over many turns of the event loop", async () => {
+    const { port } = open({ credentials });
+    const hello = await recordClientHello();
+    const sockets = Array.from({ length: 100 }, () => connect(port, HOST).on("error", () => {}));
+    await Promise.all(sockets.map((socket) => once(socket, "connect")));
+    let answered = 0;
+    for (const socket of sockets) socket.once("data", () => answered++).write(hello);
+    let answeredInOneTurn = 0;
+    while (answered < sockets.length) {
+      const before = answered;
+      await new Promise(setImmediate);
+      answeredInOneTurn = Math.max(answeredInOneTurn, answered - before);
+    }
+    for (const socket of sockets) socket.destroy();
+    expect(answeredInOneTurn).toBeLessThan(sockets.length / 2);
   });
 
   test("an identity is dropped on close, because the port can be reused", async () => {
