@@ -4,6 +4,8 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type Server, startServer } from "../../../src/program/embedded";
+import { serve } from "../../api/rest/test-server";
+import { credentialsOf } from "../../support/certificates";
 import { packClient, run } from "./without-bun";
 
 const app = mkdtempSync(join(tmpdir(), "balsa-mocks-"));
@@ -79,4 +81,12 @@ test("the installed package streams its calls without a mock", async () => {
 test.each(Object.keys(PACKAGES))("%s works before and after the client starts", async (library) => {
   expect(await output(library, "before")).toBe("false mock\n");
   expect(await output(library, "later")).toBe("true mock\n");
+});
+
+test.each(Object.keys(PACKAGES))("%s passes unmocked calls through with TLS", async (library) => {
+  const { ca, ...credentials } = credentialsOf({ hosts: ["127.0.0.1"] });
+  const { url } = serve("127.0.0.1", { certificate: { credentials }, acceptsPlain: true });
+  writeFileSync(join(app, "ca.crt"), ca);
+  const node = ["env", "NODE_EXTRA_CA_CERTS=ca.crt", "node"];
+  expect(await run(app, ...node, "app.mjs", url, library, "before")).toBe("false mock\n");
 });
