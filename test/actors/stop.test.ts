@@ -46,6 +46,7 @@ test("a stopped node keeps no timer running", () => {
 
 test.each([
   { kind: "awaitMember", id: 6 },
+  { kind: "mayRenew", leases: [1] },
   { kind: "catchUp" },
   { kind: "clusterStatus" },
   { kind: "snapshot" },

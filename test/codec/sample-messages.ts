@@ -158,6 +158,7 @@ const answers: readonly PeerResponse[] = [
       installing: { snapshotIndex: logIndex(4), receivedBytes: 0, totalBytes: 2 ** 40 },
     },
   },
+  { type: "mayRenew", isAllowed: true },
   { type: "stateMarks", marks: [] },
   {
     type: "stateMarks",
@@ -199,6 +200,12 @@ export const messages: readonly PeerMessage[] = [
   { kind: "request", id: 3, timeoutMs: 1, request: { type: "report" } },
   { kind: "request", id: 4, timeoutMs: 1, request: { type: "stateMarks" } },
   { kind: "request", id: 5, timeoutMs: 1, request: { type: "stopNotice" } },
+  {
+    kind: "request",
+    id: 6,
+    timeoutMs: 1,
+    request: { type: "mayRenew", account: 2, leases: [7, 2 ** 52] },
+  },
   ...answers.map((answer, id) => ({ kind: "answer" as const, id, response: answer })),
 ];
 

@@ -9,8 +9,8 @@
  *    and adds the lease to this table. Its deadline is the entry's time plus the TTL.
  * 2. Attach. A write that names the lease attaches its key (`kv-state.ts`). Deleting the key, or
  *    setting it without that lease, detaches it.
- * 3. Renew. The handler checks the rights, and `actors/writes/renewals.ts` batches renewals into
- *    one entry. That sets each deadline to the entry's time plus the TTL, even if it has passed.
+ * 3. Renew. `actors/writes/renewal-rights.ts` authorizes renewals, and `renewals.ts` batches them.
+ *    The entry sets each deadline to its time plus the TTL, even if the deadline has passed.
  * 4. Expire. `actors/retention/expiry.ts` polls `takeDue`, and the leader proposes a revocation of
  *    the overdue leases. Applying it spares a lease that an earlier entry has renewed meanwhile.
  * 5. Revoke. After an expiry or a client's request, `lease-commands.ts` deletes the keys at one

@@ -25,13 +25,13 @@ const accounts = Object.entries({
   ...{ id: at + 1, name, authMethod, read: [], write: [], cluster: "none" },
 }));
 
-function authenticating({ catchUpError = null, isEnabled = true } = {}) {
+function authenticating({ catchUpError = null, isEnabled = true, isReplaying = false } = {}) {
   const clock = new FakeClock();
   clock.advance(NOW_MS);
   const logged: string[] = [];
   const node = {
     access: new AccessTable(1, { accounts, isEnabled, lastId: accounts.length }),
-    status: { peerSessionKeys: [], readTimeoutMs: (ms: number) => ms },
+    status: { isReplaying, peerSessionKeys: [], readTimeoutMs: (ms: number) => ms },
     execute: (_, __, done) => done(catchUpError),
   };
   const authenticator = new Authenticator(node, {
@@ -44,7 +44,7 @@ function authenticating({ catchUpError = null, isEnabled = true } = {}) {
     cryptography: { ...cryptography, verifyPassword },
     onFailedSignIns: ({ account, reason }) => logged.push(`${account}: ${reason}`),
   });
-  return { authenticator, logged };
+  return { authenticator, logged, node };
 }
 
 const login = (name: string, password: string) => ({ token: encodeLogin({ name, password }) });
@@ -82,6 +82,34 @@ test.each([
 
   const optional = authenticating({ isEnabled: false }).authenticator;
   expect(await optional.authenticate(credentials)).toBe(result === REFUSED ? 0 : result);
+});
+
+test.each([
+  ["replaying", "a known password", login("ann", "secret"), 1, []],
+  ["replaying", "a newer password", login("ann", "newer"), "no_leader", []],
+  ["replaying", "a newer account", login("eve", "secret"), "no_leader", []],
+  ["replaying", "a newer token", { token: "balsa_eve" }, "no_leader", []],
+  ["replaying", "a newer certificate", { certificate: "eve" }, "no_leader", []],
+  ["replaying", "an ended session", session(NOW_MS), REFUSED, []],
+  ["partitioned", "a newer account", login("eve", "secret"), "no_leader", []],
+  ["partitioned", "a wrong password", login("ann", "wrong"), "no_leader", ["ann: wrong password"]],
+])("a %s node gets %s", async (state, _, credentials, result, lines) => {
+  const options = { catchUpError: noLeader(""), isReplaying: state === "replaying" };
+  const { authenticator, logged } = authenticating(options);
+  expect([await codeOf(authenticator.authenticate(credentials)), logged]).toEqual([result, lines]);
+});
+
+test("a sign-in after a replay does not share a check that began before its account", async () => {
+  const { authenticator, logged, node } = authenticating();
+  const { access } = node;
+  const catchUps = [];
+  node.access = new AccessTable(1, { ...access.access, accounts: [] });
+  node.execute = (_, __, done) => catchUps.push(done);
+  const results = [0, 1].map(() => codeOf(authenticator.authenticate(login("ann", "secret"))));
+  await catchUps[0](noLeader(""));
+  node.access = new AccessTable(2, access.access);
+  catchUps[1](null);
+  expect([(await Promise.all(results))[1], logged]).toEqual([1, []]);
 });
 
 test("missing and unreadable credentials are refused without catching up or logging", async () => {

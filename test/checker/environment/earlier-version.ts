@@ -86,6 +86,7 @@ const announcing = (transport: Transport, fields: Partial<Hello>): Transport => 
         readsStopNotice: undefined,
         readsReplaying: undefined,
         readsWatchProblems: undefined,
+        readsMayRenew: undefined,
         ...fields,
       }),
     }),

@@ -8,7 +8,7 @@ import type { SimulatedNode } from "../../../src/simulation/node/node";
 import { inspect } from "../../support/inspect";
 
 /** Too slow to count as caught up, and too fast for a leader to step down over a stall. */
-const ENTRY_MS = 1500;
+export const ENTRY_MS = 1500;
 
 export interface SlowApply {
   /** False once the node applies at full speed again, or its process has ended. */
@@ -17,7 +17,11 @@ export interface SlowApply {
 }
 
 /** Slows a running node down until `isOver` holds, or `end` is called. */
-export function slowDownApply(node: SimulatedNode, isOver = () => false): SlowApply {
+export function slowDownApply(
+  node: SimulatedNode,
+  isOver = () => false,
+  entryMs = ENTRY_MS,
+): SlowApply {
   const { process, running } = node;
   if (running === null) throw new Error(`node ${node.id} is not running`);
   const { applier, clock, raft } = inspect(running);
@@ -37,9 +41,9 @@ export function slowDownApply(node: SimulatedNode, isOver = () => false): SlowAp
     const { appliedIndex } = applier;
     if (appliedIndex < raft.context.commitIndex) applyThrough(indexPlus(appliedIndex, 1));
     if (isOver()) end();
-    clock.setTimeout(applyNext, ENTRY_MS);
+    clock.setTimeout(applyNext, entryMs);
   };
-  clock.setTimeout(applyNext, ENTRY_MS);
+  clock.setTimeout(applyNext, entryMs);
   return {
     get isActive() {
       return isSlow && !process.isOver;

@@ -57,7 +57,9 @@ function isLater({ bytes, offset }: InstallSnapshot, level: number): boolean {
 
 /** Like `foreignPartOf`, for 1af1e7d. */
 function level6PartOf(sent: PeerMessage): string | null {
-  if (sent.kind === "request" && sent.request.type === "stopNotice") return sent.request.type;
+  if (sent.kind === "request" && ["stopNotice", "mayRenew"].includes(sent.request.type)) {
+    return sent.request.type;
+  }
   if (sent.kind === "request" && sent.request.type === "propose") {
     return level6PartOfCommand(decodeCommand(sent.request.command));
   }

@@ -105,12 +105,12 @@ export const ownerMutants: readonly Mutant[] = [
     source: "ours: renewals of many accounts share an entry",
     caughtBy: [RIGHTS],
     ports: (countCall) => ({
-      changeActor({ handle }) {
-        const execute = handle.execute.bind(handle);
-        handle.execute = (request, context, done) =>
-          execute(request, context, (response) => {
+      changeActor({ parts: { reader } }) {
+        const read = reader.lease.bind(reader);
+        reader.lease = (request, context, done) =>
+          read(request, context, (response) => {
             const { lease } = Object(response);
-            if (request.kind === "lease" && lease) {
+            if (lease) {
               countCall();
               lease.owner = null;
             }
