@@ -3,7 +3,7 @@ import type { Seeded } from "../../src/simulation/runtime/seeded";
 import { pickPriorities } from "./priorities";
 import type { Setup } from "./scenario";
 
-/** Fraction of runs with long replays, which add about a minute each. */
+/** Fraction of runs with long replays, which add about two minutes each. */
 const REPLAYS_CHANCE = 0.08;
 /** Fraction of those runs that get priorities for this purpose. */
 const PRIORITIES_CHANCE = 0.5;
