@@ -168,7 +168,9 @@ const checks = {
     };
     // Node installs its default agent when a part of `fetch` is first used.
     new Headers();
-    const name = Symbol.for("undici.globalDispatcher.1");
+    const name = [2, 1]
+      .map((version) => Symbol.for(`undici.globalDispatcher.${version}`))
+      .find((symbol) => symbol in globalThis);
     const standard = globalThis[name];
     const byDefault = await viaFetch();
     globalThis[name] = new standard.constructor({ connect: { servername: "balsa" } });

@@ -41,7 +41,7 @@ async function registerAndMirror(name, ...relays) {
 }
 
 /** Leaves eight idle connections, which the relay then breaks. Each would cost an attempt. */
-async function afterIdleTime(breakLink, options) {
+async function afterIdleTime(breakLink, options = { tryTimeoutMs: 10_000 }) {
   const { client, links } = await behindRelays(1, undefined, options);
   const grants = Array.from({ length: 8 }, () => client.leases.grant(120_000));
   const [{ lease }] = await Promise.all(grants);
