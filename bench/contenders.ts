@@ -39,7 +39,8 @@ export const balsaAndEtcd = (nativeBinary: string): readonly Contender[] => [
   balsaAt("native", projectRoot, nativeBinary),
   {
     name: "etcd",
-    create: (folder, options) => etcdCluster(folder, options?.nodes, options?.listenPort),
+    create: (folder, options) =>
+      etcdCluster(folder, options?.nodes, options?.listenPort, options?.isSecure),
     client: (urls, isBatched) => ({ library: isBatched ? "etcd3, gathered" : "etcd3", urls }),
   },
 ];

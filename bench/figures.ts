@@ -39,6 +39,9 @@ const TITLES: Readonly<Record<MetricName, string>> = {
   instanceCpuUs: "server CPU per instance",
   instanceKiB: "memory per instance",
   reachMs: "time until all are current",
+  servedMs: "time until all are served",
+  instanceConnections: "connections per instance",
+  leasesLost: "leases lost in all passes",
   elections: "elections in all passes",
 };
 
@@ -182,6 +185,19 @@ export const TABLES: readonly Table[] = [
       "a fleet rests for 1 s: server CPU per instance",
       "one change: time until all are current",
     ],
+  },
+  {
+    id: "secure-fleet",
+    title: "A fleet with TLS and an account",
+    rows: [
+      ...rows(
+        ["TLS, arrival", "TLS, leader killed", "TLS, full restart"],
+        ["servedMs", "instanceCpuUs", "instanceConnections", "leasesLost", "elections"],
+        ON_ETCD,
+      ),
+      ...rows(["TLS, at rest"], ["instanceKiB"], ON_ETCD),
+    ],
+    headlines: ["TLS, full restart: time until all are served"],
   },
   {
     id: "kubernetes",

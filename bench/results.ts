@@ -46,6 +46,9 @@ export const UNITS = {
   instanceCpuUs: " µs",
   instanceKiB: " KiB",
   reachMs: " ms",
+  servedMs: " ms",
+  instanceConnections: "",
+  leasesLost: "",
   elections: "",
 } as const;
 export type MetricName = keyof typeof UNITS;

@@ -83,7 +83,7 @@ function formatRows(
     const ratios = KINDS.map((kind) => pairedRatio(samples, row, kind, peer));
     if (ratios.every((ratio) => ratio === null)) return [];
     // A median would hide rare events, and a count of zero has no ratio.
-    if (row.metric === "elections") {
+    if (row.metric === "elections" || row.metric === "leasesLost") {
       return [[row.label, ...[...KINDS, peer].map((column) => formatTotal(samples, row, column))]];
     }
     const medians = [...KINDS, peer].map((column) => formatMedian(samples, row, column));

@@ -22,7 +22,7 @@ export class EtcdDriver {
   async run(): Promise<never> {
     const { instance } = this;
     for (let failures = 0; ; failures++) {
-      const channel = new GrpcChannel(instance.portAfter(failures));
+      const channel = new GrpcChannel(instance.portAfter(failures), instance.tls);
       instance.isRegistered ||= await this.#register(channel);
       if (instance.isRegistered) await Promise.race([this.#renew(channel), this.#follow(channel)]);
       channel.connection.close();
@@ -40,7 +40,7 @@ export class EtcdDriver {
 
   async #renew(channel: GrpcChannel): Promise<void> {
     const stream = channel.open("Lease/LeaseKeepAlive", (response) => {
-      if (readInteger(response, RENEWED_TTL) > 0) return;
+      if (readInteger(response, RENEWED_TTL) > 0) return this.instance.onRenewed();
       this.instance.onLeaseLost();
       stream.cancel();
     });

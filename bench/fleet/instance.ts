@@ -6,6 +6,9 @@ export const REOPEN_MS_MAX = 500;
 const SERVICE_SIZE = 50;
 const GOLDEN_RATIO = 0.618_033_988_75;
 
+/** A client's certificate, its key and the CA that it trusts, in PEM format. */
+export type ClientTls = Readonly<Record<"ca" | "cert" | "key", string>>;
+
 /** A precise time that processes can compare. */
 export const wallMs = (): number => performance.timeOrigin + performance.now();
 
@@ -42,11 +45,14 @@ export class Instance {
   readonly jitter: number;
   isRegistered = false;
   leasesLost = 0;
+  /** When a node last confirmed the lease; see `wallMs`. */
+  renewedAtMs = 0;
 
   constructor(
     id: number,
     services: readonly string[],
     readonly ports: readonly number[],
+    readonly tls: ClientTls | undefined,
   ) {
     this.key = `${services[id % services.length]}${id}`;
     this.service = new Watched(`${services[(id + 1) % services.length]}`);
@@ -56,6 +62,10 @@ export class Instance {
   /** Returns the endpoint to use after this many failures. */
   portAfter(failures: number): number {
     return this.ports[failures % this.ports.length] ?? 0;
+  }
+
+  onRenewed(): void {
+    this.renewedAtMs = wallMs();
   }
 
   onLeaseLost(): void {
@@ -70,12 +80,16 @@ export class Gap {
   readonly closers = new Set<() => void>();
   #current: PromiseWithResolvers<void> | null = null;
 
+  get isActive(): boolean {
+    return this.#current !== null;
+  }
+
   /** Waits for the end of the gap, if there is one, and then for the instance's delay. */
   async beforeReopening({ jitter }: Instance): Promise<void> {
     do {
       await this.#current?.promise;
       await Bun.sleep(jitter * REOPEN_MS_MAX);
-    } while (this.#current !== null);
+    } while (this.isActive);
   }
 
   begin(): void {

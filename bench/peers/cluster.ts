@@ -42,6 +42,8 @@ export interface ClusterNode extends NodeConfig {
   readonly daemon: Daemon;
 }
 
+export const portOf = (url: string): number => Number(new URL(url).port);
+
 /** Sends a JSON request and parses the response. Throws on a timeout or a status other than 200. */
 export async function fetchJson(
   url: string,
@@ -71,6 +73,10 @@ export class Cluster implements Peer {
 
   get pids(): readonly number[] {
     return this.nodes.map(({ daemon }) => daemon.pid);
+  }
+
+  get running(): readonly ClusterNode[] {
+    return this.nodes.filter(({ daemon }) => daemon.isRunning);
   }
 
   async start(): Promise<void> {
@@ -108,12 +114,12 @@ export class Cluster implements Peer {
     return rotated(this.nodes, this.nodes.indexOf(leader) + length - (position % length));
   }
 
-  /** Waits until all nodes agree on a leader. */
-  leadership(): Promise<{ readonly leader: ClusterNode; readonly term: number }> {
+  /** Waits until `nodes` agree on a leader among them. */
+  leadership(nodes = this.nodes): Promise<{ readonly leader: ClusterNode; readonly term: number }> {
     return eventually(`a leader of ${this.product.name}`, READY_MS, async () => {
-      const views = await Promise.all(this.nodes.map(({ url }) => this.product.leadership(url)));
+      const views = await Promise.all(nodes.map(({ url }) => this.product.leadership(url)));
       const at = views.findIndex(({ leads }) => leads);
-      const [leader, view] = [this.nodes[at], views[at]];
+      const [leader, view] = [nodes[at], views[at]];
       if (leader === undefined || view === undefined) return null;
       return views.every((each) => each.leader === view.leader)
         ? { leader, term: view.term }

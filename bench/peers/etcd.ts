@@ -1,6 +1,8 @@
-/** An etcd cluster with default settings. Probes use its JSON gateway. */
+/** An etcd cluster with default settings. Without TLS, probes use its JSON gateway. */
 import { join } from "node:path";
 import { freePort } from "../../test/cluster/harness/ports";
+import { Administrator } from "./administrator";
+import { writeNodeCertificate } from "./certificates";
 import { Cluster, fetchJson, type LeadershipView, type NodeConfig } from "./cluster";
 import type { ListenPort } from "./hardware";
 
@@ -23,23 +25,38 @@ const write = (url: string, signal: AbortSignal): Promise<unknown> =>
 const read = (url: string, signal: AbortSignal): Promise<unknown> =>
   fetchJson(`${url}/v3/kv/range`, { key: btoa("probe") }, signal);
 
+function tlsFlags(folder: string, id: number): readonly string[] {
+  const { ca, cert, key } = writeNodeCertificate(folder, id);
+  const flags = [
+    `cert-file=${cert}`,
+    `key-file=${key}`,
+    `trusted-ca-file=${ca}`,
+    "client-cert-auth",
+  ];
+  return flags.flatMap((flag) => [`--${flag}`, `--peer-${flag}`]);
+}
+
 export function etcdCluster(
   folder: string,
   length = 3,
   listenPort: ListenPort = (port) => port,
+  isSecure = false,
 ): Cluster {
-  const peerUrls = Array.from({ length }, () => `http://127.0.0.1:${freePort()}`);
+  const scheme = isSecure ? "https" : "http";
+  const peerUrls = Array.from({ length }, () => `${scheme}://127.0.0.1:${freePort()}`);
   const members = peerUrls.map((peerUrl, at) => `n${at}=${peerUrl}`).join(",");
   const nodes = peerUrls.map((peerUrl, at): NodeConfig => {
-    const url = `http://127.0.0.1:${freePort()}`;
-    const listenUrl = `http://127.0.0.1:${listenPort(Number(new URL(peerUrl).port))}`;
+    const url = `${scheme}://127.0.0.1:${freePort()}`;
+    const listenUrl = `${scheme}://127.0.0.1:${listenPort(Number(new URL(peerUrl).port))}`;
     const command = [
       ...["etcd", "--name", `n${at}`, "--data-dir", join(folder, `${at}`)],
       ...["--listen-client-urls", url, "--advertise-client-urls", url],
       ...["--listen-peer-urls", listenUrl, "--initial-advertise-peer-urls", peerUrl],
       ...["--initial-cluster", members],
+      ...(isSecure ? tlsFlags(folder, at + 1) : []),
     ];
     return { command, url, etcdUrl: url };
   });
+  if (isSecure) return new Cluster(new Administrator("etcd", nodes), folder);
   return new Cluster({ name: "etcd", nodes, leadership, read, write }, folder);
 }

@@ -3,14 +3,16 @@
 import type { Contender } from "../contenders";
 import { Fleet } from "../fleet/fleet";
 import { TTL_MS, wallMs } from "../fleet/instance";
+import { type OutageReport, runOutages } from "../fleet/outages";
 import type { Lab } from "../lab";
-import { type Cluster, fetchJson } from "../peers/cluster";
+import { type Cluster, fetchJson, portOf } from "../peers/cluster";
 import { readCpuSeconds, readMemoryMiB } from "../peers/usage";
 import type { Metrics } from "../results";
 import { rotated } from "../rounds";
 
 /** On two cores that they share with the fleet, neither product keeps 10,000 leases. */
 const INSTANCES = 3_000;
+const SECURE_INSTANCES = 2_000;
 const RENEWAL_INTERVAL_MS = TTL_MS / 3;
 /** This many arrive in each renewal interval at most, so that renewals are spread evenly. */
 const ARRIVALS_PER_INTERVAL = 1_700;
@@ -112,7 +114,7 @@ async function measureContender(
   try {
     await using fleet = new Fleet({
       groups: [{ driver, count }],
-      ports: cluster.nodes.map(({ url }) => Number(new URL(url).port)),
+      ports: cluster.nodes.map(({ url }) => portOf(url)),
       isShuffled: true,
       arrivalMs: Math.ceil(count / ARRIVALS_PER_INTERVAL) * RENEWAL_INTERVAL_MS,
       set,
@@ -121,6 +123,21 @@ async function measureContender(
     const record: Run["record"] = (...reading) => readings.push(reading);
     const leasesLost = await measurePhases({ lab, cluster, fleet, share, set, record });
     return { readings, leasesLost, elections: (await cluster.term()) - term };
+  } finally {
+    await cluster.stop();
+  }
+}
+
+async function measureOutages(
+  lab: Lab,
+  { create, name }: Contender,
+  instances: number | null,
+): Promise<OutageReport> {
+  const { driver } = name === "etcd" ? ETCD_API : BALSA_API;
+  const count = instances ?? SECURE_INSTANCES * (lab.isQuick ? QUICK_SHARE : 1);
+  const cluster = await lab.start((folder) => create(folder, { isSecure: true }));
+  try {
+    return await runOutages(cluster, [{ driver, count }], lab.isQuick ? 0 : undefined);
   } finally {
     await cluster.stop();
   }
@@ -142,6 +159,13 @@ export async function measureFleet(
       if (leasesLost > 0) lab.fail(`fleet, ${name}: ${leasesLost} leases lost`);
       // The start and the resume overload a small machine, so an election is one of the results.
       lab.record("a fleet", name, 0, { elections });
+      const { instanceKiB, recoveries } = await lab.undisturbed(() =>
+        measureOutages(lab, contender, instances),
+      );
+      for (const [event, metrics] of Object.entries(recoveries)) {
+        lab.record(`TLS, ${event}`, name, 0, metrics);
+      }
+      lab.record("TLS, at rest", name, 0, { instanceKiB });
     } catch (error) {
       lab.fail(`fleet, ${name}: ${error}`);
     }

@@ -15,12 +15,16 @@ test("the pages show the published results", async () => {
   for (const [path, text] of pages) expect(readFileSync(path, "utf8")).toBe(text);
 });
 
-test("the published results fill every cell of the tables", () => {
+test("the published results fill every cell of the tables that they include", () => {
   const measured = published.samples.flatMap(({ load, metrics, system }) =>
     Object.keys(metrics).map((metric) => `${load}/${system}/${metric}`),
   );
   for (const table of TABLES) expect(headlineRows(table)).toHaveLength(table.headlines.length);
-  const cells = [...TABLES.flatMap(({ rows }) => rows), ...SUMMARY_ROWS].flatMap(
+  // A table that is newer than the published run says so on the page.
+  const included = TABLES.filter(({ rows }) =>
+    rows.some((row) => published.samples.some(({ load }) => load === row.load)),
+  );
+  const cells = [...included.flatMap(({ rows }) => rows), ...SUMMARY_ROWS].flatMap(
     ({ columns, load, metric }) =>
       Object.values(columns).map((system) => `${load}/${system}/${metric}`),
   );
