@@ -11,8 +11,15 @@ import { Relay } from "./relay";
 /** A light imitation of a client, or the real client of a checkout of Balsa. */
 export type Driver = "http" | "etcd" | { readonly clientRoot: string; readonly isOnNode?: boolean };
 
+interface Group {
+  readonly driver: Driver;
+  readonly count: number;
+  /** Replaces the ports of the fleet. */
+  readonly ports?: readonly number[];
+}
+
 export interface FleetOptions {
-  readonly groups: readonly { readonly driver: Driver; readonly count: number }[];
+  readonly groups: readonly Group[];
   /** The client ports of the nodes, on the loopback address. */
   readonly ports: readonly number[];
   /** Without it, all instances start with the first port. */
@@ -105,8 +112,8 @@ export class Fleet implements AsyncDisposable {
     await this.changeServices();
     const commands: string[][] = [];
     let nextId = 0;
-    for (const { count, driver } of groups) {
-      const ports = tls && typeof driver !== "string" ? this.#startRelays() : this.options.ports;
+    for (const { count, driver, ports: targets = this.options.ports } of groups) {
+      const ports = tls && typeof driver !== "string" ? this.#startRelays(targets) : targets;
       for (let left = count; left > 0; left -= SHARD_SIZE_MAX) {
         const ids = Array.from({ length: Math.min(left, SHARD_SIZE_MAX) }, () => nextId++);
         const shard = { arrivalMs, driver, ids, isShuffled, ports, size: this.size, tls };
@@ -116,8 +123,8 @@ export class Fleet implements AsyncDisposable {
     this.#shards.push(...commands.map(startShard));
   }
 
-  #startRelays(): readonly number[] {
-    const relays = this.options.ports.map((port) => this.#cleanup.use(new Relay(port)));
+  #startRelays(targets: readonly number[]): readonly number[] {
+    const relays = targets.map((port) => this.#cleanup.use(new Relay(port)));
     this.#relays.push(...relays);
     return relays.map(({ port }) => port);
   }

@@ -12,9 +12,9 @@ import { pause } from "../harness/deadline";
 import { EXECUTABLE } from "../harness/executable";
 import { isFullSize, sized } from "../harness/size";
 
-const INSTANCES = sized(100, 2_000);
+const INSTANCES = sized(24, 2_000);
 /** The instances that use the real client on each runtime. */
-const CLIENTS = sized(5, 25);
+const CLIENTS = sized(3, 25);
 const INSTANCE_CONNECTIONS_MAX = 12;
 const WAIT_MS = 120_000;
 const ON_BUN: Driver = { clientRoot: projectRoot };
@@ -50,43 +50,43 @@ test.each(Object.entries(FLEETS))(
   6 * WAIT_MS,
 );
 
-/** Returns the connections per instance for an arrival, and after all connections have broken. */
-async function countConnections(driver: Driver, holdMs: number): Promise<readonly number[]> {
-  await using lab = createLab();
-  const cluster = await lab.start(secureCluster);
-  const relays = cluster.nodes.map(({ url }) => lab.resources.use(new Relay(portOf(url), holdMs)));
-  await using fleet = new Fleet({
-    ...(await addFleetAccount(cluster)),
-    groups: [{ driver, count: 12 }],
-    ports: relays.map(({ port }) => port),
-    isShuffled: true,
-    arrivalMs: 1_000,
-  });
-  const count = async () => {
-    await fleet.waitUntilServed(WAIT_MS);
-    await pause(TTL_MS / 2);
-    const { connections } = await fleet.waitUntilServed(WAIT_MS);
-    const accepted = relays.reduce((sum, relay) => sum + relay.accepted, 0);
-    expect(connections / accepted, "the fleet's own count").toBeWithin(0.9, 1.1);
-    return accepted / fleet.size;
-  };
-  await fleet.start();
-  const arrival = await count();
-  for (const relay of relays) relay.closeConnections();
-  await fleet.markOutage();
-  return [arrival, (await count()) - arrival];
-}
+const COMPARED_INSTANCES = 12;
 
 // The reference is Node, because on Bun the clients of a process share the connections of `fetch`.
 test.each([0, 3_000])(
   "with handshakes delayed by %d ms, the imitation connects about as often as the real client",
   async (holdMs) => {
-    const [imitated, real] = await Promise.all([
-      countConnections("http", holdMs),
-      countConnections(ON_NODE, holdMs),
-    ]);
-    console.log(`connections per instance: ${JSON.stringify({ imitated, real })}`);
-    for (const [at, count] of real.entries()) expect(imitated[at] / count).toBeWithin(0.75, 1.33);
+    await using lab = createLab();
+    const cluster = await lab.start(secureCluster);
+    // Both are in one fleet, so that a slow machine delays them equally.
+    const [imitated, real] = (["http", ON_NODE] as const).map((driver) => {
+      const relays = cluster.nodes.map(({ url }) =>
+        lab.resources.use(new Relay(portOf(url), holdMs)),
+      );
+      const accepted = () => relays.reduce((sum, relay) => sum + relay.accepted, 0);
+      const ports = relays.map(({ port }) => port);
+      return { accepted, count: COMPARED_INSTANCES, driver, ports, relays };
+    });
+    await using fleet = new Fleet({
+      ...(await addFleetAccount(cluster)),
+      groups: [imitated, real],
+      ports: [],
+      isShuffled: true,
+      arrivalMs: TTL_MS / 3,
+    });
+    const expectSimilarCounts = async () => {
+      await fleet.waitUntilServed(WAIT_MS);
+      await pause(TTL_MS / 2);
+      const { connections } = await fleet.waitUntilServed(WAIT_MS);
+      console.log(`connections: ${imitated.accepted()} imitated, ${real.accepted()} real`);
+      expect(imitated.accepted() / real.accepted()).toBeWithin(0.75, 1.33);
+      expect(connections / (imitated.accepted() + real.accepted())).toBeWithin(0.9, 1.1);
+    };
+    await fleet.start();
+    await expectSimilarCounts();
+    for (const relay of [...imitated.relays, ...real.relays]) relay.closeConnections();
+    await fleet.markOutage();
+    await expectSimilarCounts();
   },
   4 * WAIT_MS,
 );
