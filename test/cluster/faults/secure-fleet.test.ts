@@ -37,7 +37,12 @@ test.each(Object.entries(FLEETS))(
   async (api, groups) => {
     await using lab = createLab();
     const cluster = await lab.start(secureCluster);
-    const { recoveries } = await runOutages(cluster, groups, isFullSize ? undefined : 0);
+    const { instanceKiB, recoveries } = await runOutages(
+      cluster,
+      groups,
+      isFullSize ? undefined : 0,
+    );
+    lab.record(`${INSTANCES} instances, ${api}, at rest`, "balsa", 0, { instanceKiB });
     // Times and lost leases depend on the machine, so they are only reported.
     for (const [event, recovery] of Object.entries(recoveries)) {
       lab.record(`${INSTANCES} instances, ${api}, ${event}`, "balsa", 0, recovery);
