@@ -1,7 +1,11 @@
 /** An installed package runs on the Bun that the tests run on, and brings no `bun` command. */
 import { expect, test } from "bun:test";
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import { dependencies, devDependencies, optionalDependencies } from "../../package.json";
 import { readPage } from "../support/markdown";
+import { runProgram } from "../support/run-program";
 
 test("every platform has the version of the development dependency bun", () => {
   expect(dependencies).not.toHaveProperty("bun");
@@ -10,4 +14,19 @@ test("every platform has the version of the development dependency bun", () => {
   for (const [alias, target] of Object.entries(optionalDependencies)) {
     expect(target).toBe(`npm:${alias.replace("@balsa/", "@oven/")}@${devDependencies.bun}`);
   }
+});
+
+test.each([
+  { isCheckout: true, exitCode: 0, message: /^balsa: .* Run npm install .*\n$/ },
+  { isCheckout: true, exitCode: 1, message: /^balsa: .* Run npm install .*\n$/ },
+  { isCheckout: false, exitCode: 0, message: /^$/ },
+  { isCheckout: false, exitCode: 1, message: /^balsa: Bun is missing/ },
+])("without its own Bun (checkout: $isCheckout, fallback exits with $exitCode)", async (row) => {
+  const folder = mkdtempSync(join(tmpdir(), "balsa-runtime-"));
+  using _ = { [Symbol.dispose]: () => rmSync(folder, { recursive: true }) };
+  for (const name of row.isCheckout ? ["src", ".git"] : ["src"]) mkdirSync(join(folder, name));
+  writeFileSync(join(folder, "bun"), `#!/bin/sh\nexit ${row.exitCode}\n`, { mode: 0o755 });
+  const env = { source: join(folder, "src"), PATH: `${folder}:${process.env.PATH}` };
+  const { exitCode, stderr } = await runProgram(["sh", "-c", readPage("src/exec-bun.sh")], { env });
+  expect([exitCode, stderr]).toEqual([row.exitCode, expect.stringMatching(row.message)]);
 });
