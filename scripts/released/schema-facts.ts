@@ -48,10 +48,14 @@ export function openApiFacts({ components, paths }: OpenApiDocument): string[] {
   return [...operations, ...shared];
 }
 
+/** OpenAPI 3.1 omits the schema of raw bytes, which 3.0 describes as a string. */
+const impliedSchema = (type: string): Schema =>
+  type === "application/octet-stream" ? { type: "string" } : {};
+
 function operationFacts(route: string, operation: Operation): string[] {
   const { operationId, parameters, requestBody, responses } = operation;
   const bodyFacts = (place: string, { content = {} }: Body, direction: Direction) =>
-    Object.entries(content).flatMap(([type, { schema = {} }]) =>
+    Object.entries(content).flatMap(([type, { schema = impliedSchema(type) }]) =>
       schemaFacts(`${place} ${type.replace("application/", "")} `, schema, direction),
     );
   return [

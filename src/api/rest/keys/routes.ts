@@ -57,7 +57,9 @@ export const kvRoutes = (keys: KeyController) =>
             content: {
               "application/json": { schema: {} },
               "text/plain": { schema: { type: "string" } },
-              "application/octet-stream": { schema: { type: "string", format: "binary" } },
+              // Bytes need no schema. With one, generators that choose the content type by the
+              // body's class fail, because a JSON value can have any class.
+              "application/octet-stream": {},
             },
           },
         },
