@@ -12,7 +12,7 @@ export interface WatchRequest {
   readonly wantsPrevious: boolean;
   /** Whose share of the budgets the watch uses. The service sets it. */
   readonly holder?: Holder;
-  /** Called in place of each regular progress notification while the watch is catching up. */
+  /** Called at the start and then regularly, if the watch is catching up and has sent nothing. */
   readonly onBehind?: (() => void) | undefined;
 }
 

@@ -61,8 +61,7 @@ export function exchange(
 }
 
 /** Event streams and the outcomes of a batch arrive in parts, which proxies must not buffer. */
-const isStreamed = (headers: Headers): boolean =>
-  headers.has("x-accel-buffering") || headers.get("content-type") === "text/event-stream";
+const isStreamed = (headers: Headers): boolean => headers.has("x-accel-buffering");
 
 /**
  * Browsers settle `bytes()` and `text()` in a later task, so virtual time would pass meanwhile.

@@ -53,3 +53,36 @@ test("a watch of many keys reads the history no more than once", () => {
   expect(watch(spans, { from: 1 }).drain()).toEqual(["progress 1000"]);
   expect(keyAt).toHaveBeenCalledTimes(1000);
 });
+
+test("a watch starts with a heartbeat only if its catch-up has sent nothing yet", () => {
+  const { clock, log, watch } = watching({ watchWorkPerTurn: 1 });
+  log.set("a", "1");
+  const started = [{ from: 1 }, { from: 1 }, {}].map((options) => watch([one("a")], options));
+  clock.settle();
+  expect(started.map(({ onBehind }) => onBehind.mock.calls.length)).toEqual([0, 1, 0]);
+});
+
+test("a catch-up sends no heartbeat in an interval in which it has sent an event", () => {
+  const { clock, log, watch } = watching();
+  log.set("a", "1");
+  const { onBehind, take } = watch([one("a")], { from: 1, room: 1 });
+  clock.settle();
+  clock.defer = () => {};
+  take(1);
+  for (const count of [0, 1]) {
+    clock.advance(WATCH_PROGRESS_MS);
+    expect(onBehind).toHaveBeenCalledTimes(count);
+  }
+});
+
+test("watches that reach a large event in different turns share one copy", () => {
+  const { clock, log, watch } = watching();
+  log.set("a", "v".repeat(100_000));
+  const [first, second] = [1, 2].map(() => {
+    const { messages } = watch([one("a")], { from: 1, room: 1 });
+    clock.settle();
+    return messages[0];
+  });
+  expect(first.kind).toBe("changes");
+  expect(second).toBe(first);
+});

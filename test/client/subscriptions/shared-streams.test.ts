@@ -25,7 +25,8 @@ function setUp({
     seen.paths.push(pathname);
     const request = () => new Request(rewrite(url), init);
     const response = (await intercept(url, init)) ?? (await api.handle(request()));
-    if (response.headers.get("content-type") !== "text/event-stream") return response;
+    if (response.headers.get("content-type") !== "text/event-stream; charset=utf-8")
+      return response;
     if (pathname === "/v1/streams") seen.streams.push(JSON.parse(init.body).subscriptions);
     const reader = response.body.getReader();
     const close = () => {

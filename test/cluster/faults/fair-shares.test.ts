@@ -216,7 +216,7 @@ async function callAll(node: NodeProcess, token: string): Promise<string[]> {
   for (const [path, init] of calls) {
     const url = /[?&]$/.test(path) ? `${path}timeout=20s` : path;
     const response = await requestAs(node, token, url, init);
-    const isStream = response.headers.get("content-type") === "text/event-stream";
+    const isStream = response.headers.get("content-type") === "text/event-stream; charset=utf-8";
     if (!response.ok) failed.push(`${path} ${await response.text()}`);
     else if (isStream) await response.body?.cancel();
     else await response.bytes();

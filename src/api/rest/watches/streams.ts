@@ -61,8 +61,6 @@ export class WatchStreams {
         if (!writer.isWritable) setQueued(BUFFER_COPIES * writer.queuedBytes);
         return writer.isWritable;
       }, sendHeartbeat);
-      // Headers are sent with the first byte of the body, and the first event may take a while.
-      sendHeartbeat();
       // Another caller may have displaced the stream while its watch was starting.
       if (writer.isClosed) watch.cancel();
     } catch (error) {

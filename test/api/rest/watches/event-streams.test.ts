@@ -35,7 +35,7 @@ describe("a stream of transitions", () => {
     const { clock, monitor, open } = streaming();
     const { read, response } = await open(TRANSITIONS);
     expect(response.status).toBe(200);
-    expect(response.headers.get("content-type")).toBe(EVENT_STREAM);
+    expect(response.headers.get("content-type")).toBe(`${EVENT_STREAM}; charset=utf-8`);
     expect(response.headers.get("x-balsa-node")).toBe("1");
     const first = await read();
     expect(first).toStartWith('id: 1\nevent: transition\ndata: {"seq":1,"node":1,');
@@ -115,7 +115,7 @@ describe("HEAD of a stream", () => {
       const requestInit = { method: "HEAD", headers: { accept: EVENT_STREAM } };
       const response = await api.handle(new Request(`http://localhost${path}`, requestInit));
       expect(response.status).toBe(200);
-      expect(response.headers.get("content-type")).toBe(EVENT_STREAM);
+      expect(response.headers.get("content-type")).toBe(`${EVENT_STREAM}; charset=utf-8`);
       // No subscription was created.
       expect(clock.pending).toBe(0);
     });
