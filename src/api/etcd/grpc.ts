@@ -1,5 +1,6 @@
 /** etcd's API as a gRPC service. */
 
+import { Turns } from "../../base/turns";
 import { DEFAULT_REQUEST_LIMITS, type RequestLimits } from "../../model/request-limits";
 import type { Admit, MessageMemory } from "../grpc/calls";
 import { STATUS } from "../grpc/calls";
@@ -23,6 +24,7 @@ export const etcdGrpc = (
   metrics = new CallMetrics(),
   limits = DEFAULT_REQUEST_LIMITS,
   memory?: MessageMemory,
+  turns = new Turns(setImmediate),
 ): AcceptCall =>
   serveGrpc({
     protobuf,
@@ -30,6 +32,7 @@ export const etcdGrpc = (
     calls,
     admit: (path, headers) => metrics.countRefusal(path as MethodPath, admit(path, headers)),
     memory,
+    turns,
     traffic: metrics.traffic,
     stopped: { code: STATUS.UNAVAILABLE, message: "etcdserver: server stopped" },
     limits: grpcLimits(limits),

@@ -13,9 +13,9 @@ function running() {
   const results = [];
   const responses = {
     tryAcquire: () => () => {},
-    acquire: (byteLength: () => number, _: number, admit) =>
+    acquire: ({ measure }, _: number, admit) =>
       clock.defer(() => {
-        let bytes = byteLength();
+        let bytes = measure();
         held.bytes += bytes;
         admit(() => {
           held.bytes -= bytes;

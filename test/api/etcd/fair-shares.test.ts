@@ -6,6 +6,7 @@ import { encode } from "../../../src/api/etcd/protocol/binary";
 import { messageMemory } from "../../../src/api/etcd/service";
 import { STATUS } from "../../../src/api/grpc/calls";
 import { FLAG, FRAME, FRAME_BYTES_MAX } from "../../../src/api/grpc/h2/frames";
+import { Turns } from "../../../src/base/turns";
 import { until } from "../../support/until";
 import { FrameClient, framed, put, uint32 } from "../grpc/frame-client";
 import type { TestApiOptions } from "../rest/test-api";
@@ -160,4 +161,27 @@ test("events count as unread if they arrive after the client has stopped reading
   // The stream counts its queue after a delay on the service's clock, which is the real one.
   await until(() => holders("watch_buffers").length > 0);
   expect(holders("watch_buffers")).toEqual(["hog"]);
+});
+
+test("a busy node neither resets a range that awaits its turn, nor refuses the next", async () => {
+  const { calls, holders, node } = shared({ largeBytesMax: 100_000 });
+  await node.put(["k1", "k2"].map((name) => [name, "v".repeat(300_000)]));
+  const postponed = [];
+  let schedule = (turn) => void postponed.push(turn);
+  const client = new FrameClient(calls, undefined, "a", new Turns((turn) => schedule(turn)));
+  const thaw = node.freeze();
+  for (const id of [1, 3]) {
+    client.call(id, "KV/Range", encode("RangeRequest", { key, range_end: Buffer.from("l") }));
+  }
+  for (const id of [0, 1, 3]) client.send(FRAME.WINDOW_UPDATE, 0, id, uint32(2 ** 24));
+  for (let second = 0; second < 20; second++) {
+    await new Promise(setImmediate);
+    node.run(1000);
+  }
+  expect([postponed.length, holders("large_responses")]).toEqual([1, ["a"]]);
+  schedule = (turn) => void setImmediate(turn);
+  postponed[0]();
+  expect(await statusOf(client, 1)).toBe(STATUS.OK);
+  thaw();
+  expect(await statusOf(client, 3)).toBe(STATUS.OK);
 });

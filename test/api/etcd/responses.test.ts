@@ -18,7 +18,9 @@ const k = { key: bytes("k") };
 async function tight() {
   const etcd = testEtcd({ limits: { largeBytesMax: 1 } });
   await etcd.put("k", "v".repeat(VALUE_BYTES));
-  return { ...etcd, tryAnother: () => etcd.refusal(RANGE, k) };
+  const tryAnother = () =>
+    etcd.refusal(RANGE, k, { ...contextOf(), deadlineMs: etcd.service.clock.nowMs() + 1000 });
+  return { ...etcd, tryAnother };
 }
 
 const post = ({ calls, service }, path: string, body: string) =>

@@ -38,17 +38,22 @@ export function testEtcd(options: TestApiOptions = {}) {
   const call = async <M extends UnaryPath>(
     path: M,
     request: RequestOf<M>,
+    context = contextOf(),
   ): Promise<ResponseOf<M>> => {
     const response = calls[path] as (
       request: unknown,
       context: CallContext,
     ) => Promise<ResponseOf<M>>;
-    return response(complete(METHODS[path].request, request), contextOf());
+    return response(complete(METHODS[path].request, request), context);
   };
   /** Returns the error of a failing call, such as `3 etcdserver: key is not provided`. */
-  const refusal = async <M extends UnaryPath>(path: M, request: RequestOf<M>): Promise<string> => {
+  const refusal = async <M extends UnaryPath>(
+    path: M,
+    request: RequestOf<M>,
+    context = contextOf(),
+  ): Promise<string> => {
     try {
-      await call(path, request);
+      await call(path, request, context);
       return "none";
     } catch (error) {
       if (error instanceof GrpcError) return `${error.code} ${error.message}`;

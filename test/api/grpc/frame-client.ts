@@ -8,6 +8,7 @@ import type { MessageMemory } from "../../../src/api/grpc/calls";
 import { Http2Connection } from "../../../src/api/grpc/h2/connection";
 import { FLAG, FRAME } from "../../../src/api/grpc/h2/frames";
 import { encodeHeaders, HeaderDecoder } from "../../../src/api/grpc/h2/hpack";
+import type { Turns } from "../../../src/base/turns";
 
 export interface Frame {
   readonly type: string;
@@ -45,8 +46,8 @@ export class FrameClient {
   private received: Uint8Array[] = [];
   private readonly decoder = new HeaderDecoder();
 
-  constructor(calls: Calls, memory?: MessageMemory, address?: string) {
-    const accept = etcdGrpc(calls, undefined, undefined, undefined, memory);
+  constructor(calls: Calls, memory?: MessageMemory, address?: string, turns?: Turns) {
+    const accept = etcdGrpc(calls, undefined, undefined, undefined, memory, turns);
     const transport = {
       write: (bytes: Uint8Array) => {
         const taken = Math.min(this.capacity, bytes.length);

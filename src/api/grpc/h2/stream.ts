@@ -21,7 +21,7 @@ export class Http2Stream {
   hasResponded = false;
   isClosed = false;
   handler: StreamHandler | null = null;
-  /** Called after each frame of the response body. */
+  /** Called after each frame of the response body, and when the empty queue gets a chunk. */
   onProgress: (() => void) | null = null;
   /** How many bytes the client may still send. */
   receiveWindow = DEFAULT_WINDOW;
@@ -54,7 +54,12 @@ export class Http2Stream {
     if (this.isClosed || bytes.length === 0) return;
     this.queue.push(bytes);
     this.count(bytes.length);
+    if (this.queue.length === 1) this.onProgress?.();
     this.sender.add(this);
+  }
+
+  get isDrained(): boolean {
+    return this.queuedBytes === 0;
   }
 
   /**

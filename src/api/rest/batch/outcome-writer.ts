@@ -136,20 +136,22 @@ export class OutcomeWriter {
 
   /** Writes one chunk per turn, so that a large response does not block the node. */
   async #writeNext(writer: BodyWriter): Promise<void> {
+    this.#awaitClient(writer);
+    if (writer.writeRest()) return;
     this.#releaseWritten?.();
     this.#releaseWritten = undefined;
-    this.#awaitClient(writer);
     await (this.#hasUnsent ? nextTurn(this.#clock) : this.#whenReady());
     if (writer.isClosed) return;
     const small = this.#unfinishedLine === null ? this.#takeSmall() : "";
     const text = small || this.#takeLarge();
     if (this.#isDone) writer.end(utf8Bytes(text + this.#lastLine));
-    else writer.write(utf8Bytes(text));
+    else writer.writeInParts(utf8Bytes(text));
     this.#listener?.onWritten();
   }
 
   /** The large outcomes wait for the same client, so its progress counts for all of them. */
   #awaitClient({ abort }: BodyWriter): void {
+    this.#releaseWritten?.awaitClient?.(abort);
     for (const { outcome } of this.#large) outcome.release?.awaitClient?.(abort);
   }
 

@@ -1,6 +1,7 @@
 /** One caller exhausts a budget of the REST API, and another one still gets its share. */
 
 import { describe, expect, test } from "bun:test";
+import { OWN_STALL_MS } from "../../../../src/actors/requests/admission";
 import { STALL_MS } from "../../../../src/actors/requests/budget";
 import type { AuditRecord } from "../../../../src/api/service/service";
 import { INSPECTION_STREAMS_MAX } from "../../../../src/model/limits";
@@ -291,5 +292,48 @@ describe("a backup", () => {
     node.run(2 * STALL_MS);
     expect(node.pinnedCopies).toBe(1);
     expect((await as("other", "/v1/backup")).status).toBe(200);
+  });
+});
+
+describe("a caller's own requests", () => {
+  /** JSON escapes each character as six bytes. */
+  const ESCAPED = "\u0001".repeat(400_000);
+  const BYTES_PER_MS = 125;
+
+  test.each([
+    ["/v1/kv/k", {}],
+    ["/v1/batch", { method: "POST", body: '{"get":"k"}\n' }],
+  ])("do not cut off its reader of %s at 1 Mbit/s", async (path, init) => {
+    const { as, node } = shared({ largeBytesMax: 100_000 });
+    await node.put([["k", ESCAPED]]);
+    const slow = await as("a", path, init);
+    const thaw = node.freeze();
+    const waiting = as("a", "/v1/kv/k?timeout=60s");
+    const ticker = setInterval(() => node.run(0));
+    let received = 0;
+    try {
+      for await (const { length } of slow.body) {
+        received += length;
+        for (let step = 0; step < 10; step++) {
+          await new Promise(setImmediate);
+          node.run(length / BYTES_PER_MS / 10);
+        }
+      }
+    } finally {
+      clearInterval(ticker);
+      thaw();
+    }
+    expect(received / BYTES_PER_MS).toBeGreaterThan(OWN_STALL_MS);
+    expect((await waiting).status).toBe(200);
+  });
+
+  test("do not abort its paused backup", async () => {
+    const { as, node } = shared({ downloadBytesMax: 1 });
+    await node.put([["k", LARGE]]);
+    const paused = await as("a", "/v1/backup");
+    await new Promise(setImmediate);
+    node.run(2 * OWN_STALL_MS);
+    expect((await as("a", "/v1/backup")).status).toBe(429);
+    expect((await paused.bytes()).length).toBeGreaterThan(0);
   });
 });
