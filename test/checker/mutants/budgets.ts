@@ -1,6 +1,8 @@
-/** A bug in the fair shares of a node's budgets. */
+/** Bugs in the fair shares of a node's budgets. */
+import { OWN_STALL_MS } from "../../../src/actors/requests/admission";
 import { Budget } from "../../../src/actors/requests/budget";
 import { OWNER_LEVEL } from "../../../src/model/levels";
+import { endpointOf } from "../../../src/simulation/clients/client-network";
 import { BUDGET_SHARES } from "../check-names";
 import { type Mutant, replace } from "./mutant";
 import type { Script } from "./script";
@@ -52,4 +54,43 @@ export const firstCallerKeepsBudget: Mutant = {
     ),
   ],
   script: competingForWatches,
+};
+
+/** A caller stops reading a batch that fills the budget, and then reads a large value. */
+const readingBesideStall: Script = {
+  setup: { nodes: 1, limits: { largeBytesMax: 1_000_000 } },
+  seedsMax: 1,
+  play({ demand, kit, run: { programs } }) {
+    kit.until(() => (kit.leader().running?.projection.level ?? 0) >= OWNER_LEVEL);
+    const node = kit.leader();
+    let isServed = false;
+    programs.start("fleet", async (host) => {
+      const client = programs.client(host, node);
+      await client.set("large", "v".repeat(300_000));
+      const send = (path: string, init: { method: string; body?: string }) =>
+        host.surroundings.fetch(`${endpointOf(node)}${path}`, { ...init, headers: {} });
+      await send("/v1/batch", { method: "POST", body: '{"get":"large"}\n'.repeat(10) });
+      isServed = (await send("/v1/kv/large?timeout=60s", { method: "GET" })).ok;
+    });
+    demand(BUDGET_SHARES, () => isServed, 2 * OWN_STALL_MS);
+  },
+};
+
+export const ownStallsKeepBudget: Mutant = {
+  id: "own-stalls-keep-budget",
+  bug: "A stalled response never gives way to its own account, so frozen instances block a fleet.",
+  source: "Balsa 0.8.0",
+  caughtBy: [BUDGET_SHARES],
+  patches: (countCall) => [
+    replace<Budget["makeSpaceFor"]>(
+      Budget.prototype,
+      "makeSpaceFor",
+      (makeSpaceFor) =>
+        function (this: Budget, holder) {
+          countCall();
+          return makeSpaceFor.call(this, holder);
+        },
+    ),
+  ],
+  script: readingBesideStall,
 };
