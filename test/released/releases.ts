@@ -12,6 +12,7 @@ export const RELEASES = [
   "1a09a4d",
   "cb4e5fd",
   "b1bc7a9",
+  "0270790",
 ] as const;
 export type Release = (typeof RELEASES)[number];
 
