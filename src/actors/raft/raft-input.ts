@@ -22,9 +22,10 @@ export function recoveredConfigurations(
     index: logIndex(0),
     configuration: founders,
   };
-  const later = entries.flatMap(({ index, configuration }) =>
-    configuration === null || index <= first.index ? [] : [{ index, configuration }],
-  );
+  const later: ConfigurationEntry[] = [];
+  for (const { index, configuration } of entries) {
+    if (configuration !== null && index > first.index) later.push({ index, configuration });
+  }
   return [first, ...later];
 }
 

@@ -7,6 +7,7 @@
  * record by record, from the damage or from the start of a later segment. It never resumes at a
  * header that a search has found, because a value can contain one.
  */
+import { freeBuffer } from "../../base/bytes";
 import { ByteReader } from "../../codec/byte-reader";
 import { indexPlus, type LogIndex } from "../../model/types";
 import type { DurableMark } from "../directory/hard-state-slot";
@@ -116,6 +117,7 @@ export class LogReplay {
       if (end !== null) end.segment.end = end.offset;
       const segment = this.segments[end === null ? 0 : this.segments.indexOf(end.segment) + 1];
       if (segment === undefined || (end !== null && end.stopReason !== "eof")) return end;
+      if (end !== null) freeBuffer(end.bytes);
       const bytes = segment.readAll();
       end = { ...scanSegment(segment, bytes, this.log), segment, bytes };
     }

@@ -34,12 +34,22 @@ class Modelled {
       known.changes.push({ revision, isLive });
       return this.index.update(key, isLive, revision);
     }
+    this.index.add(key, this.#create(key, isLive), isLive, revision);
+  }
+
+  append(key) {
+    this.revision++;
+    this.index.append(this.#create(key, true), this.revision);
+  }
+
+  #create(key, isLive) {
+    const { revision } = this;
     // The bytes around the key must be ignored.
     const slice = { bytes: latin1Bytes(`\xff${key}\xff`), start: 1, end: 1 + key.length };
     const entry = { key, id: this.#byId.length, slice, changes: [{ revision, isLive }] };
     this.#byId.push(entry);
     this.keys.set(key, entry);
-    this.index.add(key, entry.id, isLive, revision);
+    return entry.id;
   }
 
   /** Removes a key as a compaction would. The revisions since its deletion stay readable. */
@@ -151,6 +161,22 @@ function ensure(holds, rule) {
 }
 
 describe("KeyIndex", () => {
+  test.each([4, 5, 16])("can be filled in order and then changed, with nodes of %d", (capacity) => {
+    const random = seededRandom(`key index appended ${capacity}`);
+    for (const count of [0, 1, capacity - 1, capacity, capacity + 1, 400]) {
+      const model = new Modelled(capacity);
+      const keys = new Set(Array.from({ length: count }, () => randomKey(random)));
+      for (const key of [...keys].sort()) model.append(key);
+      model.index.endAppending();
+      for (let step = 0; step < 30; step++) {
+        expect(checkSubtree(model, rootOf(model))).toHaveLength(model.keys.size);
+        checkReads(model, random);
+        model.write(randomKey(random), true);
+        model.remove(random.pick([...model.keys.keys()]));
+      }
+    }
+  });
+
   test.each([4, 5, 8])(
     "summarizes its keys after every split and merge, with nodes of %d",
     (capacity) => {

@@ -9,7 +9,7 @@ import { LEVEL_MAX } from "../../../src/model/levels";
 import { setTxn } from "../../../src/model/single-key";
 import { encodeItem } from "../../../src/store/kv/item-bytes";
 import { KvProjection } from "../../../src/store/kv/kv-projection";
-import { KEY_EVENT } from "../../../src/store/kv/state-view";
+import { KEY_EVENT, VERSION_EVENT } from "../../../src/store/kv/state-view";
 import { SnapshotDamagedError } from "../../../src/store/ports";
 import * as format from "../../../src/store/snapshots/snapshot-format";
 import { SnapshotLoader } from "../../../src/store/snapshots/snapshot-loader";
@@ -53,6 +53,14 @@ function tombstone(): Uint8Array {
   const marks = { createRevision: 1, modRevision: 1, version: 0, lease: 0 };
   const { bytes, end, start } = encodeItem({ key: "a", value: null, ...marks });
   return block(ITEMS, ...bytes.subarray(start, end));
+}
+
+/** A history that deletes `key`, and then has an event for its current version. */
+function eventAfterDeletion(key: string): Uint8Array {
+  const marks = { createRevision: 9, modRevision: 9, version: 0, lease: 0 };
+  const { bytes, end, start } = encodeItem({ key, value: null, ...marks });
+  const deletion = [VERSION_EVENT, ...bytes.subarray(start, end)];
+  return block(HISTORY, ...deletion, KEY_EVENT, key.length, ...Buffer.from(key));
 }
 
 const loaderOf = (bytes: Uint8Array, expected = {}) =>
@@ -99,6 +107,8 @@ test.each([
   ["duplicate cached result", replacing(CACHED_RESULTS, CACHED_RESULTS, CACHED_RESULTS)],
   ["unknown kind 3 of change", replacing(HISTORY, block(HISTORY, 3))],
   ["a change refers to a missing key", replacing(HISTORY, block(HISTORY, KEY_EVENT, 1, 0x7a))],
+  ["a change refers to a missing key", replacing(HISTORY, eventAfterDeletion("z"))],
+  ["a current key is deleted", replacing(HISTORY, eventAfterDeletion("a"))],
   ["duplicate lease", replacing(LEASES, LEASES, LEASES)],
   ["a key refers to a missing lease", replacing(LEASES)],
   ["duplicate session", replacing(SESSIONS, SESSIONS, SESSIONS)],
