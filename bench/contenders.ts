@@ -3,9 +3,9 @@ import { join } from "node:path";
 import type { Lab, System } from "./lab";
 import type { ClientProgram } from "./load/client-program";
 import type { ClientChoice } from "./load/protocol";
-import { balsaCluster, type ClusterOptions } from "./peers/balsa";
+import { balsaCluster, type ClusterOptions, snapshotBalsa } from "./peers/balsa";
 import type { Cluster } from "./peers/cluster";
-import { etcdCluster } from "./peers/etcd";
+import { etcdCluster, snapshotEtcd } from "./peers/etcd";
 import type { ContenderName } from "./results";
 import { projectRoot } from "./revision";
 
@@ -14,10 +14,12 @@ export interface Contender {
   readonly create: (folder: string, options?: ClusterOptions) => Cluster;
   /** `isBatched` selects a client that batches concurrent calls, as Balsa's always does. */
   readonly client: (urls: readonly string[], isBatched: boolean) => ClientChoice;
+  /** Starts a snapshot of everything that is applied. It is complete once the nodes are idle. */
+  readonly snapshot: (cluster: Cluster) => Promise<void>;
 }
 
 /** A running contender, with a client program that is connected to it. */
-export interface RunningContender extends System {
+export interface RunningContender extends System, Pick<Contender, "snapshot"> {
   readonly peer: Cluster;
   readonly program: ClientProgram<"callers-program">;
 }
@@ -31,6 +33,7 @@ const balsaAt = (
   name,
   create: (folder, options) => balsaCluster(executable, folder, options),
   client: (urls) => ({ library: "balsa", root, urls }),
+  snapshot: snapshotBalsa,
 });
 
 /** This tree from source, its native binary, and etcd. */
@@ -42,6 +45,7 @@ export const balsaAndEtcd = (nativeBinary: string): readonly Contender[] => [
     create: (folder, options) =>
       etcdCluster(folder, options?.nodes, options?.listenPort, options?.isSecure),
     client: (urls, isBatched) => ({ library: isBatched ? "etcd3, gathered" : "etcd3", urls }),
+    snapshot: snapshotEtcd,
   },
 ];
 
@@ -57,10 +61,11 @@ export const commitsAgainst = (baseRoot: string): readonly Contender[] => [
 
 export async function startContender(
   lab: Lab,
-  { client, create, name }: Contender,
+  { client, create, name, snapshot }: Contender,
   { isBatched = false, nodes = 3 } = {},
 ): Promise<RunningContender> {
   const peer = await lab.start((folder) => create(folder, { nodes }));
   const urls = (await peer.withLeaderAt(lab.pass)).map(({ url }) => url);
-  return { name, peer, program: lab.startProgram("callers-program", client(urls, isBatched)) };
+  const program = lab.startProgram("callers-program", client(urls, isBatched));
+  return { name, peer, program, snapshot };
 }

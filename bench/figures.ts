@@ -101,7 +101,11 @@ const millionKeysRows = (columns: Columns, remark = ""): readonly Row[] => [
   ...rows(["a million keys"], ["readMsMax"], columns, remark),
   ...rows(["a million keys, loaded"], ["residentMiB", "peakMiB"], columns, remark),
   ...rows([MILLION_KEYS_RESTART], ["failoverMs"], columns, remark),
-  ...rows(["a million keys, restarted"], ["residentMiB"], columns, remark),
+  ...rows(["a million keys, restarted"], ["residentMiB", "peakMiB"], columns, remark),
+];
+const noReplayRows = (columns: Columns, remark = ""): readonly Row[] => [
+  ...rows(["no log to replay, restart after a kill"], ["failoverMs"], columns, remark),
+  ...rows(["no log to replay, restarted"], ["residentMiB", "peakMiB"], columns, remark),
 ];
 const fullHistoryRows = (columns: Columns, remark = ""): readonly Row[] => [
   ...rows(["filling the history, sets", "a full history, sets"], SERVER, columns, remark),
@@ -164,6 +168,12 @@ export const TABLES: readonly Table[] = [
       "a million keys, sets: per second",
       "a million keys, restart after a kill: time until a write succeeds",
     ],
+  },
+  {
+    id: "no-replay",
+    title: "A million keys, after a snapshot",
+    rows: noReplayRows(ON_ETCD),
+    headlines: ["no log to replay, restart after a kill: time until a write succeeds"],
   },
   {
     id: "history",
@@ -292,6 +302,8 @@ export const REVISION_ROWS = [
   ...quietRows(CONTROL, ", control"),
   ...millionKeysRows(AGAINST_BASE),
   ...millionKeysRows(CONTROL, ", control"),
+  ...noReplayRows(AGAINST_BASE),
+  ...noReplayRows(CONTROL, ", control"),
   ...fullHistoryRows(AGAINST_BASE),
   ...fullHistoryRows(CONTROL, ", control"),
 ];

@@ -68,6 +68,13 @@ function formatMedian(samples: readonly Sample[], row: Row, column: Column): str
   return values.length === 0 ? "" : formatValue(median(values)) + UNITS[row.metric];
 }
 
+function formatRange(samples: readonly Sample[], row: Row, column: Column): string {
+  const values = [...valuesOf(samples, row, column).values()];
+  if (values.length === 0) return "";
+  const ends = new Set([Math.min(...values), Math.max(...values)].map(formatValue));
+  return [...ends].join("–") + UNITS[row.metric];
+}
+
 function formatTotal(samples: readonly Sample[], row: Row, column: Column): string {
   const values = [...valuesOf(samples, row, column).values()];
   return values.length === 0 ? "" : `${values.reduce((sum, value) => sum + value)}`;
@@ -86,8 +93,11 @@ function formatRows(
     if (row.metric === "elections" || row.metric === "leasesLost") {
       return [[row.label, ...[...KINDS, peer].map((column) => formatTotal(samples, row, column))]];
     }
-    const medians = [...KINDS, peer].map((column) => formatMedian(samples, row, column));
-    return [[row.label, ...medians, ...ratios.map((ratio) => (ratio ? formatRatio(ratio) : ""))]];
+    // A maximum depends on single events, such as a late garbage collection.
+    const isMaximum = row.metric === "peakMiB" || row.metric === "readMsMax";
+    const format = isMaximum ? formatRange : formatMedian;
+    const figures = [...KINDS, peer].map((column) => format(samples, row, column));
+    return [[row.label, ...figures, ...ratios.map((ratio) => (ratio ? formatRatio(ratio) : ""))]];
   });
 }
 

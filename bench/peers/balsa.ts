@@ -6,6 +6,8 @@ import { writeNodeCertificate } from "./certificates";
 import { Cluster, fetchJson, type LeadershipView, type NodeConfig } from "./cluster";
 import type { ListenPort } from "./hardware";
 
+const SNAPSHOT_MS_MAX = 60_000;
+
 export interface ClusterOptions {
   readonly nodes?: number;
   readonly hasEtcdApi?: boolean;
@@ -29,6 +31,13 @@ const write = (url: string, signal: AbortSignal): Promise<unknown> =>
 
 const read = (url: string, signal: AbortSignal): Promise<unknown> =>
   fetchJson(`${url}/get/probe`, undefined, signal);
+
+export async function snapshotBalsa({ nodes }: Cluster): Promise<void> {
+  for (const { url } of nodes) {
+    const signal = AbortSignal.timeout(SNAPSHOT_MS_MAX);
+    await fetchJson(`${url}/v1/snapshot?timeout=${SNAPSHOT_MS_MAX}ms`, {}, signal);
+  }
+}
 
 function tlsFlags(folder: string, id: number): readonly string[] {
   const { ca, cert, key } = writeNodeCertificate(folder, id);

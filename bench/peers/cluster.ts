@@ -79,8 +79,8 @@ export class Cluster implements Peer {
     return this.nodes.filter(({ daemon }) => daemon.isRunning);
   }
 
-  async start(): Promise<void> {
-    for (const { daemon } of this.nodes) daemon.start();
+  async start(extraFlags: readonly string[] = []): Promise<void> {
+    for (const { daemon } of this.nodes) daemon.start(extraFlags);
     try {
       await this.waitUntilWritable();
     } catch (cause) {

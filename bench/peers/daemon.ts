@@ -47,10 +47,10 @@ export class Daemon {
     return this.#child.pid;
   }
 
-  start(): void {
+  start(extraFlags: readonly string[] = []): void {
     const { command, logFile } = this.#options;
     const log = openSync(logFile, "a");
-    const child: Bun.Subprocess = Bun.spawn([...command], {
+    const child: Bun.Subprocess = Bun.spawn([...command, ...extraFlags], {
       env: withoutTuning(process.env),
       stdio: ["ignore", log, log],
     });

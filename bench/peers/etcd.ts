@@ -25,6 +25,12 @@ const write = (url: string, signal: AbortSignal): Promise<unknown> =>
 const read = (url: string, signal: AbortSignal): Promise<unknown> =>
   fetchJson(`${url}/v3/kv/range`, { key: btoa("probe") }, signal);
 
+/** etcd has no call for a Raft snapshot, so it runs once with a threshold that it has passed. */
+export async function snapshotEtcd(cluster: Cluster): Promise<void> {
+  await cluster.stop();
+  await cluster.start(["--snapshot-count", "1"]);
+}
+
 function tlsFlags(folder: string, id: number): readonly string[] {
   const { ca, cert, key } = writeNodeCertificate(folder, id);
   const flags = [

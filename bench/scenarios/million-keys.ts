@@ -42,15 +42,13 @@ export async function measureMillionKeys(
   lab: Lab,
   contenders: readonly Contender[],
 ): Promise<void> {
-  // Loading takes minutes, so only the first pass does it.
-  if (lab.pass > 0) return;
   const systems: RunningContender[] = [];
   for (const contender of contenders) {
     systems.push(await startContender(lab, contender, { nodes: 1, isBatched: true }));
   }
   const loads = systems.map((system) => ({ system, readsMs: [] as number[] }));
   for (let round = 0; round < lab.rounds; round++) {
-    for (const { readsMs, system } of rotated(loads, round)) {
+    for (const { readsMs, system } of rotated(loads, lab.pass + round)) {
       readsMs.push(await loadPart(lab, system, round));
     }
   }
@@ -58,5 +56,12 @@ export async function measureMillionKeys(
     lab.record(LOAD, system.name, 0, { readMsMax: Math.max(...readsMs) });
     recordMemory(lab, system, `${LOAD}, loaded`, 0);
   }
+  // A load yields one peak and one longest read, so every pass loads. Restarts have their rounds.
+  if (lab.pass > 0) return;
   await measureRestarts(lab, systems, LOAD);
+  for (const system of systems) {
+    await system.snapshot(system.peer);
+    await settle(lab, system);
+  }
+  await measureRestarts(lab, systems, "no log to replay");
 }

@@ -23,6 +23,17 @@ test("divides within each round, and shows the median, lowest and highest ratio"
   ]);
 });
 
+test.each([
+  ["peakMiB", "200–15,000 MiB | 100–10,000 MiB"],
+  ["readMsMax", "200–15,000 ms | 100–10,000 ms"],
+])("shows %s as a range", (metric, cells) => {
+  const samples = run(2, 3, 1.5).map((one) => ({
+    ...one,
+    metrics: { [metric]: one.metrics.perSecond },
+  }));
+  expect(formatTable(samples, [{ ...row, metric }])).toContain(cells);
+});
+
 test("the summary has one direction, and names a winner only if it won every round", () => {
   const cells = (samples: readonly Sample[], metric: Row["metric"]) => {
     const renamed = samples.map((one) => ({
