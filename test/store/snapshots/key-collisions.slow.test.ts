@@ -4,7 +4,7 @@ import { readFileSync } from "node:fs";
 import { LEVEL_MAX } from "../../../src/model/levels";
 import { KvProjection } from "../../../src/store/kv/kv-projection";
 import { LoadedKeys } from "../../../src/store/snapshots/loaded-keys";
-import { loadSnapshot } from "../../../src/store/snapshots/snapshot-loader";
+import { loadSnapshot, StateBuilder } from "../../../src/store/snapshots/snapshot-loader";
 import { RELEASES, unpack } from "../../released/releases";
 import { AppliedLog } from "../kv/applied-log";
 import { snapshotOf, sourceOf } from "./snapshot-rig";
@@ -46,6 +46,10 @@ describe.each([0, 2])("with a hash of the last %d bytes of each key", (hashedByt
     expect(state.compactedRevision).toBe(300);
     const loaded = loadWithCollisions(snapshotOf(state).bytes, hashedBytes);
     expect(contentsOf(loaded)).toEqual(contentsOf(state));
+    // Without `begin`, the table is too small for most keys.
+    using _ = spyOn(StateBuilder.prototype, "begin").mockImplementation(() => {});
+    const overflowed = loadWithCollisions(snapshotOf(state).bytes, hashedBytes);
+    expect(contentsOf(overflowed)).toEqual(contentsOf(state));
   });
 
   test.each([...RELEASES])("the snapshots of %s load exactly", async (release) => {
