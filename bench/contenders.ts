@@ -14,7 +14,7 @@ export interface Contender {
   readonly create: (folder: string, options?: ClusterOptions) => Cluster;
   /** `isBatched` selects a client that batches concurrent calls, as Balsa's always does. */
   readonly client: (urls: readonly string[], isBatched: boolean) => ClientChoice;
-  /** Starts a snapshot of everything that is applied. It is complete once the nodes are idle. */
+  /** Takes a snapshot of everything that is applied. */
   readonly snapshot: (cluster: Cluster) => Promise<void>;
 }
 

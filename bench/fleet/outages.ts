@@ -9,7 +9,8 @@ import { TTL_MS } from "./instance";
 
 const ACCOUNT = "fleet";
 const ARRIVAL_MS = 1_000;
-const WAIT_MS = 120_000;
+/** A slow recovery is a result, so this only stops one that never ends. */
+const WAIT_MS = 300_000;
 /** An instance learns of an expiry from its next renewal. */
 const SETTLE_MS = TTL_MS;
 

@@ -3,10 +3,14 @@ import { join } from "node:path";
 import { freePort } from "../../test/cluster/harness/ports";
 import { Administrator } from "./administrator";
 import { writeNodeCertificate } from "./certificates";
-import { Cluster, fetchJson, type LeadershipView, type NodeConfig } from "./cluster";
+import {
+  Cluster,
+  fetchJson,
+  type LeadershipView,
+  type NodeConfig,
+  SNAPSHOT_MS_MAX,
+} from "./cluster";
 import type { ListenPort } from "./hardware";
-
-const SNAPSHOT_MS_MAX = 60_000;
 
 export interface ClusterOptions {
   readonly nodes?: number;

@@ -7,6 +7,7 @@ import type { Peer } from "./peer";
 
 /** Longer than any product needs to start on a busy machine. */
 const READY_MS = 60_000;
+export const SNAPSHOT_MS_MAX = 60_000;
 export const PROBE_TIMEOUT_MS = 1_000;
 
 /** A node's view of the cluster's leadership. */
@@ -62,11 +63,12 @@ export class Cluster implements Peer {
 
   constructor(
     readonly product: Product,
-    logFolder: string,
+    /** Holds the data and the logs of all nodes. */
+    readonly folder: string,
   ) {
     this.nodes = product.nodes.map((node, at) => {
       const name = `${product.name}-${at + 1}`;
-      const logFile = join(logFolder, `${name}.log`);
+      const logFile = join(folder, `${name}.log`);
       return { ...node, daemon: new Daemon({ name, command: node.command, logFile }) };
     });
   }

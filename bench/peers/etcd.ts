@@ -1,9 +1,16 @@
 /** An etcd cluster with default settings. Without TLS, probes use its JSON gateway. */
 import { join } from "node:path";
+import { eventually } from "../../test/cluster/harness/deadline";
 import { freePort } from "../../test/cluster/harness/ports";
 import { Administrator } from "./administrator";
 import { writeNodeCertificate } from "./certificates";
-import { Cluster, fetchJson, type LeadershipView, type NodeConfig } from "./cluster";
+import {
+  Cluster,
+  fetchJson,
+  type LeadershipView,
+  type NodeConfig,
+  SNAPSHOT_MS_MAX,
+} from "./cluster";
 import type { ListenPort } from "./hardware";
 
 /** The gateway writes 64-bit numbers as strings. */
@@ -28,7 +35,15 @@ const read = (url: string, signal: AbortSignal): Promise<unknown> =>
 /** etcd has no call for a Raft snapshot, so it runs once with a threshold that it has passed. */
 export async function snapshotEtcd(cluster: Cluster): Promise<void> {
   await cluster.stop();
+  const findSnapshots = () =>
+    new Set(new Bun.Glob("*/member/snap/*.snap").scanSync(cluster.folder));
+  const earlier = findSnapshots();
   await cluster.start(["--snapshot-count", "1"]);
+  await eventually(
+    "etcd's snapshot",
+    SNAPSHOT_MS_MAX,
+    () => !findSnapshots().isSubsetOf(earlier) || null,
+  );
 }
 
 function tlsFlags(folder: string, id: number): readonly string[] {
