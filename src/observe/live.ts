@@ -129,7 +129,8 @@ export class LiveSampler {
         bytes_written: disk.bytesWritten,
         syncs: disk.syncs,
       },
-      store: { keys: store.keys, revision: store.revision },
+      store: { keys: store.keys, leases: store.leases, revision: store.revision },
+      watches: diagnostics.watchCount,
       disk: { has_room: disk.hasFreeSpace, full: disk.isFull },
       peers: peers.map((peer) => this.#peer(peer, context.leadership?.progress.get(peer.id))),
     };

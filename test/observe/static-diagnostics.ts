@@ -73,6 +73,7 @@ export const healthyDiagnostics = (change: Partial<Diagnostics> = {}): Diagnosti
   writes: { inFlight: 0, max: 8192 },
   stalledMs: 0,
   readsInFlight: 0,
+  watchCount: 0,
   shortBudgets: () => [],
   watchesBehind: () => 0,
   disk: {
@@ -95,7 +96,7 @@ export const healthyDiagnostics = (change: Partial<Diagnostics> = {}): Diagnosti
   alarms: [],
   comparison: null,
   rivals: [],
-  store: { keys: 2, revision: revision(4) },
+  store: { keys: 2, leases: 0, revision: revision(4) },
   ...change,
 });
 

@@ -34,6 +34,7 @@ export interface Diagnostics {
   /** How long writes through this node have been unable to complete, or 0. */
   readonly stalledMs: number;
   readonly readsInFlight: number;
+  readonly watchCount: number;
   /** A function, because it counts the holders of all budgets. */
   shortBudgets(): readonly BudgetUsage[];
   /** Counts the watches that have been catching up for `WATCH_BEHIND_MS`. */
@@ -63,7 +64,7 @@ export interface Diagnostics {
   readonly recoveryAdvice: string | null;
   /** Whether authentication is enabled. */
   readonly needsAccounts: boolean;
-  readonly store: { readonly keys: number; readonly revision: Revision };
+  readonly store: { readonly keys: number; readonly leases: number; readonly revision: Revision };
   /** Why scheduled backups are missing or at risk. */
   readonly backupProblems: readonly string[];
   /** Flags that are risky, or differ from those of other members. */
@@ -103,6 +104,7 @@ export function collectDiagnostics(
     writes: { inFlight: proposals.inFlight, max: limits.proposalsMax },
     stalledMs: parts.progress.stalledMs,
     readsInFlight: reads.inFlight,
+    watchCount: parts.watches.count,
     shortBudgets: () => listBudgets(parts).filter(({ isShort }) => isShort),
     watchesBehind: () => parts.watches.behindCount,
     disk: {
@@ -123,7 +125,7 @@ export function collectDiagnostics(
     rivals: parts.rivalCheck.rivals,
     recoveryAdvice: parts.rivalCheck.recoveryAdvice(),
     needsAccounts: projection.access.isEnabled,
-    store: { keys: projection.size, revision: projection.revision },
+    store: { keys: projection.size, leases: projection.leases.size, revision: projection.revision },
     backupProblems: parts.backupMonitor.problems(),
     leaderPriorities: parts.view.leaderPriorities,
     flagProblems: parts.flagCheck.problems(),

@@ -51,6 +51,7 @@ export function ChartFigure({
             markerHeight="8"
             markerUnits="userSpaceOnUse"
             orient="auto-start-reverse"
+            fill="var(--faint)"
           >
             <path d="M0 0.6 8 4 0 7.4z" fill="context-stroke" />
           </marker>

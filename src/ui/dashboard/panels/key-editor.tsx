@@ -16,6 +16,8 @@ import { ReadStatus } from "./read-status";
 import { type KeyDraft, type TimedKey, useKeyDraft } from "./use-key-draft";
 
 const TITLE_LENGTH = 200;
+const VALUE_ROWS_MIN = 8;
+const VALUE_ROWS_MAX = 30;
 const FORMS = [
   { value: "text", title: "Text" },
   { value: "json", title: "JSON" },
@@ -128,7 +130,7 @@ function ValueField({ draft: { current, value } }: { draft: KeyDraft }) {
     <label class="field key-value">
       <span class="field-name">Value</span>
       <textarea
-        rows={8}
+        rows={Math.max(VALUE_ROWS_MIN, value.value.text.split("\n", VALUE_ROWS_MAX).length)}
         spellcheck={false}
         readOnly={isBytes(current)}
         aria-invalid={validate(value.value) !== null}

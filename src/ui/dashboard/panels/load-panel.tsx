@@ -2,6 +2,7 @@
 import { useSignal } from "@preact/signals";
 import { useFreshness } from "../live/freshness";
 import { formatCount, formatDuration, formatRate } from "../view/formats";
+import { formatTotals } from "../view/load";
 import { HISTORY_MS } from "../view/load-history";
 import { Choice } from "./choice";
 import { LATENCY, Plot, THROUGHPUT } from "./load-plot";
@@ -36,13 +37,14 @@ export function LoadPanel() {
   );
   return (
     <Panel id="load" title="Load" note="client requests to all nodes" tools={tools}>
+      <p class="aside totals">{formatTotals(cluster.store.value, now?.watches ?? null)}</p>
       <dl class="tiles">
         <Tile title="writes/s" value={formatRate(now?.writesPerSecond ?? null)} />
         <Tile title="write p50" value={formatDuration(now?.writeP50Ms ?? null)} />
         <Tile title="write p99" value={formatDuration(now?.writeP99Ms ?? null)} />
         <Tile title="reads/s" value={formatRate(now?.readsPerSecond ?? null)} />
         <Tile title="disk syncs/s" value={formatRate(now?.syncsPerSecond ?? null)} />
-        <Tile title="failed" value={formatCount(now?.failed ?? null)} />
+        <Tile title="failed since start" value={formatCount(now?.failed ?? null)} />
       </dl>
       <Plot
         {...plot}

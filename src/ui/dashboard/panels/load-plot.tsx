@@ -1,5 +1,6 @@
 /** A plot of load over time. */
 import { useEffect, useRef } from "preact/hooks";
+import "./valid-locale";
 import uPlot from "uplot";
 import { formatClockTime } from "../view/formats";
 import type { LoadColumns, PlottedLoad } from "../view/load";

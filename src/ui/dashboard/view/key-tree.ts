@@ -24,13 +24,15 @@ export function treeRows(
   depth = 0,
 ): readonly (FolderRow | KeyRow)[] {
   const rows: (FolderRow | KeyRow)[] = [];
+  // These follow the folders, which hundreds of them would otherwise push off the page.
+  const keyRows: KeyRow[] = [];
   for (let at = 0; at < keys.length; ) {
     const item = keys[at];
     if (item === undefined) break;
     const slash = item.key.indexOf("/", parent.length);
     // A key that ends with a slash has no name of its own within its folder.
     if (slash < 0 || slash === item.key.length - 1) {
-      rows.push({ item, parent, title: item.key.slice(parent.length), depth });
+      keyRows.push({ item, parent, title: item.key.slice(parent.length), depth });
       at += 1;
       continue;
     }
@@ -43,7 +45,7 @@ export function treeRows(
     if (isOpen(folder)) rows.push(...treeRows(inside, isOpen, folder, depth + 1));
     at = end;
   }
-  return rows;
+  return [...rows, ...keyRows];
 }
 
 /** The folders that `key` is in. */

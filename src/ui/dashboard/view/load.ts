@@ -1,5 +1,6 @@
 /** The load of the cluster, from the reports of its nodes. */
 import type { LiveAnswer } from "../../../client/index";
+import { formatCount } from "./formats";
 
 /** The load at one moment; null where no node reports a value. */
 export interface PlottedLoad {
@@ -18,10 +19,13 @@ export interface Load extends PlottedLoad {
   readonly inFlight: number;
   /** Failed requests since the nodes started. */
   readonly failed: number;
+  /** Open watches on all nodes; null if a node does not report them. */
+  readonly watches: number | null;
 }
 
 /** Adds up the rates, and takes the highest latencies. */
 export function aggregateLoad(frames: readonly LiveAnswer[]): Load {
+  const watches = frames.map((live) => live.watches ?? null);
   return {
     writesPerSecond: sumKnown(frames.map(({ writes }) => writes.per_second)),
     readsPerSecond: sumKnown(frames.map(({ reads }) => reads.per_second)),
@@ -35,6 +39,7 @@ export function aggregateLoad(frames: readonly LiveAnswer[]): Load {
       0,
     ),
     failed: frames.reduce((sum, { reads, writes }) => sum + writes.failed + reads.failed, 0),
+    watches: watches.includes(null) ? null : sumKnown(watches),
   };
 }
 
@@ -67,4 +72,15 @@ export function withLoad(columns: LoadColumns, atMs: number, load: Load): LoadCo
     times: [...columns.times.slice(1 - SAMPLES_MAX), atMs / 1_000],
     loads: [...columns.loads.slice(1 - SAMPLES_MAX), load],
   };
+}
+
+/** Formats the counts of keys, leases and watches, and omits those that older nodes lack. */
+export function formatTotals(store: LiveAnswer["store"] | null, watches: number | null): string {
+  const part = (count: number | null, one: string, many: string): readonly string[] =>
+    count === null ? [] : [`${formatCount(count)} ${count === 1 ? one : many}`];
+  return [
+    ...part(store?.keys ?? null, "key", "keys"),
+    ...part(store?.leases ?? null, "lease", "leases"),
+    ...part(watches, "watch", "watches"),
+  ].join(", ");
 }

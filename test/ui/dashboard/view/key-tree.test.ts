@@ -25,9 +25,9 @@ test("builds a key tree with one level per slash", () => {
 test("each key has one row, wherever its slashes are", () => {
   const keys = ["/", "/x", "a", "a-b", "a/", "a//b", "a/b"];
   const rows = treeRows(collectItems(...keys), () => true);
-  expect(rows.flatMap((row) => ("item" in row ? row.item.key : []))).toEqual(keys);
+  expect(rows.flatMap((row) => ("item" in row ? row.item.key : [])).toSorted()).toEqual(keys);
   expect(rows.map(({ parent, title }) => parent + title)).toEqual([
-    ...["/", "/", "/x", "a", "a-b", "a/", "a/", "a//", "a//b", "a/b"],
+    ...["/", "/x", "a/", "a//", "a//b", "a/b", "/", "a", "a-b", "a/"],
   ]);
   expect(rows.every(({ title }) => title !== "")).toBe(true);
 });

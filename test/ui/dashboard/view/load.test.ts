@@ -1,6 +1,7 @@
 import { expect, test } from "bun:test";
 import {
   aggregateLoad,
+  formatTotals,
   type LoadColumns,
   SAMPLES_MAX,
   withLoad,
@@ -34,4 +35,10 @@ test("keeps the newest load samples, with times and values aligned", () => {
     columns = withLoad(columns, at * 1_000, aggregateLoad([]));
   expect([columns.times.length, columns.loads.length]).toEqual([SAMPLES_MAX, SAMPLES_MAX]);
   expect([columns.times[0], columns.times.at(-1)]).toEqual([3, SAMPLES_MAX + 2]);
+});
+
+test("omits the totals that an older node does not report", () => {
+  const [older, newer] = [liveOf(1), liveOf(2, { watches: 3 })];
+  expect(aggregateLoad([newer, newer]).watches).toBe(6);
+  expect(formatTotals(older.store, aggregateLoad([older, newer]).watches)).toBe("2 keys");
 });
