@@ -13,6 +13,7 @@ test.skipIf(!hasBrowser)(
       withBrowser(async (browser) => {
         const { one: home, other } = await rolesOf(cluster);
         const client = createClient({ endpoints: [`127.0.0.1:${other.apiPort}`] });
+        // The harness has already written one key.
         await client.set("lines", "line\n".repeat(19));
         await client.leases.grant(600_000);
         await client.leases.grant(600_000);
@@ -27,14 +28,13 @@ test.skipIf(!hasBrowser)(
           Object.defineProperty(Navigator.prototype, "language", { get: () => "C" });
         });
         await page.goto(urlOf(home));
-        await waitForElement(page, '.totals:text-is("1 key, 2 leases, 1 watch")');
+        await waitForElement(page, '.totals:text-is("2 keys, 2 leases, 1 watch")');
         stop.abort();
         await watching;
-        await waitForElement(page, '.totals:text-is("1 key, 2 leases, 0 watches")');
+        await waitForElement(page, '.totals:text-is("2 keys, 2 leases, 0 watches")');
         expect(await accessibilityViolations(page)).toEqual([]);
-        await page.screenshot({ path: "/tmp/w123-first.png" });
         await show(page, "Keys");
-        await page.locator("a.key-line").click();
+        await page.locator('a[title="lines"]').click();
         await waitForElement(page, 'textarea[rows="20"]');
       }),
     ),
