@@ -20,9 +20,11 @@ const TIME_MS = 1_700_000_000_000;
 export interface FoundingData {
   readonly keys: number;
   readonly valueBytes: number;
+  /** Defaults to the keys of `writeBulk`. */
+  readonly keyOf?: (at: number) => string;
 }
 
-function stateOf({ keys, valueBytes }: FoundingData): KvProjection {
+function stateOf({ keyOf = bulkKey, keys, valueBytes }: FoundingData): KvProjection {
   const projection = new KvProjection();
   let pool = new Uint8Array(0);
   for (let at = 0, from = POOL_BYTES; at < keys; at++, from += valueBytes) {
@@ -32,7 +34,7 @@ function stateOf({ keys, valueBytes }: FoundingData): KvProjection {
     }
     const bytes = pool.slice(from, from + valueBytes);
     const value = { kind: "bytes", bytes } as const;
-    const key = textToKey(bulkKey(at));
+    const key = textToKey(keyOf(at));
     const command = encodeCommand({ op: "txn", idempotencyKey: null, ...setTxn(key, value) });
     const place = { index: logIndex(at + 1), term: term(1), timeMs: TIME_MS };
     projection.apply(encodeEntry({ kind: "command", command }, place));
@@ -40,7 +42,7 @@ function stateOf({ keys, valueBytes }: FoundingData): KvProjection {
   return projection;
 }
 
-/** Writes a backup with the keys of `writeBulk` to `folder` and returns its path. */
+/** Writes a backup with `data` to `folder` and returns its path. */
 export function foundingData(folder: string, data: FoundingData): string {
   const path = join(folder, "founding.backup");
   const cut = stateOf(data).openView();

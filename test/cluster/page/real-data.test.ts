@@ -88,7 +88,8 @@ testWithNode(
     await show(page, "Coordination");
     await waitForElements(page, ".panel-locks tbody tr", 20);
     await waitForElement(page, ".panel-locks >> text=the first 20 of 25");
-    await waitForElement(page, ".panel-leases >> text=the first 100 of 145");
+    await waitForElement(page, '[title="(no keys)"] >> text=120 leases');
+    await waitForElement(page, '[title="(other leases)"] >> text=25 leases');
     await client.set(long, long);
     await waitForElement(page, ".panel-changes tbody tr");
     expect(await overflowOf(page)).toBe(0);
@@ -96,7 +97,7 @@ testWithNode(
     await page.getByLabel("Lock name").fill("y/9");
     await waitForElements(page, ".panel-locks tbody tr", 1);
     await page.getByLabel("Lease or key").fill("y/9");
-    await waitForElements(page, ".panel-leases tbody tr", 1);
+    await waitForElements(page, ".lease-row", 1);
     await openKey(page, node, long);
     await page.getByRole("button", { name: "Delete" }).click();
     await page.getByRole("dialog").getByRole("button", { name: "Delete" }).click();

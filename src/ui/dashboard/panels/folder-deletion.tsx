@@ -12,13 +12,14 @@ const TITLE_LENGTH = 200;
 interface FolderDeletionProps {
   readonly folder: string;
   readonly outcome: Signal<string | ClientError | null>;
+  readonly onDeleted: () => void;
   readonly onDone: () => void;
 }
 
 const formatKeys = (count: number | null): string =>
   count === 1 ? "1 key" : `${count === null ? "the" : formatCount(count)} keys`;
 
-export function FolderDeletion({ folder, onDone, outcome }: FolderDeletionProps) {
+export function FolderDeletion({ folder, onDeleted, onDone, outcome }: FolderDeletionProps) {
   const { cluster } = usePage();
   // The node counts, because the list omits binary keys and may be truncated.
   const { body: count } = useRead(folder, cluster.storeVersion.value, () =>
@@ -27,6 +28,7 @@ export function FolderDeletion({ folder, onDone, outcome }: FolderDeletionProps)
   const name = truncate(escapeInvisible(folder), TITLE_LENGTH);
   const remove = async () => {
     const result = await attempt(cluster.client().deletePrefix(folder));
+    onDeleted();
     outcome.value =
       result instanceof Error ? result : `Deleted ${formatKeys(result.deleted)} in ${name}.`;
   };

@@ -1,201 +1,141 @@
 /** Shows the keys as a folder tree or as search results, with a preview of each value. */
-
-import { useSignal } from "@preact/signals";
+import type { Signal } from "@preact/signals";
 import { useMemo, useRef } from "preact/hooks";
-import { mayChange } from "../../../client/admin/own-rights";
-import type { ListedKey } from "../../../client/index";
-import { escapeInvisible, formatCount } from "../view/formats";
+import { mayChange, readablePrefixes } from "../../../client/admin/own-rights";
+import { escapeInvisible, formatCountOf } from "../view/formats";
+import { type FolderRow, foundRows, type KeyRow, treeRows } from "../view/key-tree";
 import {
-  ancestorFolders,
-  type FolderRow,
-  foundRows,
-  type KeyRow,
-  treeRows,
-} from "../view/key-tree";
-import { keyHash } from "../view/route";
-import { formatPreview } from "../view/values";
-import { TimeLeft } from "./key-ttl";
+  Action,
+  describeSearch,
+  FolderLine,
+  indentStyle,
+  KeyLine,
+  Rows,
+  ScanStatus,
+} from "./key-rows";
 import { usePage } from "./page-context";
+import { ReadStatus } from "./read-status";
 import { useIsVisible } from "./use-is-visible";
-import { readKey } from "./use-key-draft";
+import { useKeyNames } from "./use-key-names";
+import { useStoreVersion } from "./use-preview";
 import { useRead } from "./use-read";
 
-const ROWS_PER_PAGE = 200;
 /** With at most this many keys, all folders start expanded. */
 const OPEN_KEYS_MAX = 30;
-const PREVIEW_LENGTH = 160;
-const DEPTH_SHOWN_MAX = 8;
+const COUNT_POLL_MS = 5_000;
 
 interface KeyListProps {
-  readonly names: readonly ListedKey[];
-  /** The list is truncated, so the last folder may contain more keys. */
-  readonly isTruncated: boolean;
-  readonly search: string;
-  /** The key in the editor. */
-  readonly edited: string | null;
+  /** The list reloads when this changes. */
+  readonly generation: number;
   /** Called when the user opens a key. */
   readonly onOpen: () => void;
+}
+
+interface KeyTreeProps extends KeyListProps {
+  readonly folder: string;
+  readonly depth: number;
+  /** Whether a folder is open, for those that the user has opened or closed. */
+  readonly opened: Signal<ReadonlyMap<string, boolean>>;
   readonly onDeleteFolder: (folder: string) => void;
 }
 
-export function KeyList({
-  edited,
-  isTruncated,
-  names,
-  onDeleteFolder,
-  onOpen,
-  search,
-}: KeyListProps) {
-  const pages = useSignal(1);
-  const { current: isInitiallyOpen } = useRef(names.length <= OPEN_KEYS_MAX);
-  /** The folders whose state differs from the initial one. */
-  const toggled = useSignal<ReadonlySet<string>>(
-    new Set(isInitiallyOpen ? [] : ancestorFolders(edited ?? "")),
-  );
-  const rows = useMemo(
-    () =>
-      search === ""
-        ? treeRows(names, (folder) => toggled.value.has(folder) !== isInitiallyOpen)
-        : foundRows(names, search),
-    [names, search, toggled.value],
-  );
-  const toggle = (folder: string) => {
-    toggled.value = toggled.value.symmetricDifference(new Set([folder]));
+/** Lists a folder. If it is large, each subfolder loads its own tree when it is opened. */
+export function KeyTree(props: KeyTreeProps) {
+  const { depth, folder, generation, onDeleteFolder, onOpen, opened } = props;
+  const rights = usePage().cluster.rights.value;
+  const names = useKeyNames(folder, { folder, generation });
+  const { isLarge = false, items = [] } = names.body ?? {};
+  const startsOpen = useMemo(() => depth === 0 && items.length <= OPEN_KEYS_MAX, [!names.body]);
+  const isOpen = (name: string) => opened.value.get(name) ?? (startsOpen && !isLarge);
+  const rows = useMemo(() => {
+    const shown = items.filter(({ key, key_encoding }) => !key_encoding && key !== folder);
+    return treeRows(shown, (name) => !isLarge && isOpen(name), folder, depth);
+  }, [names.body, opened.value]);
+  const binaryCount = items.filter(({ key_encoding }) => key_encoding).length;
+  const keyCount = rows.filter((row) => "item" in row).length;
+  const counts = [formatCountOf(rows.length - keyCount, "folder"), formatCountOf(keyCount, "key")];
+  const listed = counts.filter((count) => !count.startsWith("0")).join(" and ") || "no keys";
+  const render = (row: FolderRow | KeyRow) => {
+    if ("item" in row) return renderKey(row, isLarge, onOpen);
+    const name = row.parent + row.title;
+    return (
+      <li key={`folder ${name}`} class="key-folder-row" style={indentStyle(row.depth)}>
+        <FolderLine
+          row={row}
+          isOpen={isOpen(name)}
+          count={isLarge ? <KeyCount folder={name} /> : formatCountOf(row.count, "key")}
+          onToggle={() => (opened.value = new Map(opened.value).set(name, !isOpen(name)))}
+        />
+        {rights !== null && mayChange(rights, name) && (
+          <Action
+            label="Delete…"
+            name={`Delete the folder ${escapeInvisible(name)}`}
+            onClick={() => onDeleteFolder(name)}
+          />
+        )}
+        {isLarge && isOpen(name) && <KeyTree {...props} folder={name} depth={depth + 1} />}
+      </li>
+    );
   };
-  if (rows.length === 0) {
-    return search === "" ? null : <p class="empty">No key matches.</p>;
-  }
   return (
-    <>
-      <ul class="key-list" aria-label="Keys">
-        {rows
-          .slice(0, ROWS_PER_PAGE * pages.value)
-          .map((row) =>
-            "item" in row ? (
-              <KeyLine
-                key={row.item.key}
-                row={row}
-                isEdited={row.item.key === edited}
-                onOpen={onOpen}
-              />
-            ) : (
-              <FolderLine
-                key={`${row.parent}${row.title} folder`}
-                row={row}
-                hasMore={
-                  isTruncated && names.at(-1)?.key.startsWith(row.parent + row.title) === true
-                }
-                onToggle={toggle}
-                onDeleteFolder={onDeleteFolder}
-              />
-            ),
-          )}
-      </ul>
-      {rows.length > ROWS_PER_PAGE * pages.value && (
-        <button type="button" class="quiet" onClick={() => (pages.value += 1)}>
-          Show more
-        </button>
+    <div class="key-list" style={indentStyle(depth)}>
+      <ReadStatus subject="the keys" reading={names} />
+      <ScanStatus names={names} covered={`Listed ${listed}`} />
+      <Rows of={rows} render={render} />
+      {names.body?.items.length === 0 && <p class="empty">There are no keys to show.</p>}
+      {binaryCount > 0 && (
+        <p class="aside">{formatCountOf(binaryCount, "binary key")} not shown.</p>
       )}
-    </>
+    </div>
   );
 }
 
-const indentStyle = (depth: number) => ({ "--depth": Math.min(depth, DEPTH_SHOWN_MAX) });
-
-/** Shows the last part of a key; a screen reader reads the whole key. */
-const Title = ({ row: { parent, title } }: { row: FolderRow | KeyRow }) => (
-  <span class="key-title mono">
-    <span class="unseen">{escapeInvisible(parent)}</span>
-    {escapeInvisible(title)}
-  </span>
+const renderKey = (row: KeyRow, isPolled: boolean, onOpen: () => void) => (
+  <li key={`key ${row.item.key}`} style={indentStyle(row.depth)}>
+    <KeyLine row={row} revision={isPolled ? undefined : row.item.mod_revision} onOpen={onOpen} />
+  </li>
 );
 
-interface FolderLineProps extends Pick<KeyListProps, "onDeleteFolder"> {
-  readonly row: FolderRow;
-  readonly hasMore: boolean;
-  readonly onToggle: (folder: string) => void;
-}
-
-function FolderLine({ hasMore, onDeleteFolder, onToggle, row }: FolderLineProps) {
-  const rights = usePage().cluster.rights.value;
-  const folder = row.parent + row.title;
-  return (
-    <li class="key-folder-row" style={indentStyle(row.depth)}>
-      <button
-        type="button"
-        class="key-line key-folder"
-        title={escapeInvisible(folder)}
-        aria-expanded={row.isOpen}
-        onClick={() => onToggle(folder)}
-      >
-        <Title row={row} />
-        <span class="key-preview">
-          {formatCount(row.count)}
-          {hasMore && "+"} {row.count === 1 ? "key" : "keys"}
-        </span>
-      </button>
-      {rights !== null && mayChange(rights, folder) && (
-        <button
-          type="button"
-          class="quiet key-folder-delete"
-          aria-label={`Delete the folder ${escapeInvisible(folder)}`}
-          onClick={() => onDeleteFolder(folder)}
-        >
-          Delete…
-        </button>
-      )}
-    </li>
-  );
-}
-
-interface KeyLineProps extends Pick<KeyListProps, "onOpen"> {
-  readonly row: KeyRow;
-  readonly isEdited: boolean;
-}
-
-function KeyLine({ isEdited, onOpen, row }: KeyLineProps) {
-  const element = useRef<HTMLLIElement>(null);
-  const isVisible = useIsVisible(element);
-  const { key, mod_revision: revision } = row.item;
-  const preview = usePreview(isVisible ? key : null, revision);
-  return (
-    <li ref={element} style={indentStyle(row.depth)}>
-      <a
-        class="key-line"
-        href={keyHash(key)}
-        title={escapeInvisible(key)}
-        aria-current={isEdited ? "true" : undefined}
-        onClick={onOpen}
-      >
-        <Title row={row} />
-        <span class="key-summary">
-          <span class="key-preview mono">{preview?.text}</span>
-          {preview?.expiresAtMs !== undefined && (
-            <span class="key-expiry">
-              TTL <TimeLeft untilMs={preview.expiresAtMs} />
-            </span>
-          )}
-        </span>
-      </a>
-    </li>
-  );
-}
-
-interface Preview {
-  readonly text: string;
-  readonly expiresAtMs: number | undefined;
-}
-
-/**
- * Returns a preview of a key's value at `revision` or later. It uses a stale read, because rows
- * that wait for a leader would use up the browser's connections.
- */
-function usePreview(key: string | null, revision: number): Preview | undefined {
+/** Uses stale reads, because rows that wait for a leader would use up the browser's connections. */
+function KeyCount({ folder }: { folder: string }) {
   const { cluster } = usePage();
-  return useRead<Preview>(key, revision, async () => {
-    const { current, revision: readAt } = await readKey(cluster.client(), key ?? "", "stale");
-    if (readAt < revision) return new Error("the node has not applied the change yet");
-    const text = current === null ? "" : formatPreview(current, PREVIEW_LENGTH);
-    return { text, expiresAtMs: current?.expiresAtMs };
-  }).body;
+  const element = useRef<HTMLSpanElement>(null);
+  const rights = cluster.rights.value;
+  const query = useIsVisible(element) ? folder : null;
+  const { body } = useRead(query, useStoreVersion(COUNT_POLL_MS), async () => {
+    let count = 0;
+    for (const prefix of rights ? readablePrefixes(rights, folder) : []) {
+      count += await cluster.client().count(prefix, { consistency: "stale" });
+    }
+    return count;
+  });
+  return <span ref={element}>{body === undefined ? "…" : formatCountOf(body, "key")}</span>;
+}
+
+/** Lists the keys that start with `text`, and then those that contain it. */
+export function KeySearch({ generation, onOpen, text }: KeyListProps & { text: string }) {
+  const byPrefix = useKeyNames(text, { generation });
+  const hasAllByPrefix = byPrefix.body?.remaining.length === 0;
+  // This scan does not depend on the text, so typing does not repeat it.
+  const all = useKeyNames(hasAllByPrefix ? "" : null, { generation });
+  const rows = useMemo(
+    () => foundRows([...(byPrefix.body?.items ?? []), ...(all.body?.items ?? [])], text),
+    [byPrefix.body, all.body, text],
+  );
+  const names = hasAllByPrefix && byPrefix.failure === null ? all : byPrefix;
+  const reload = () => {
+    byPrefix.reload();
+    all.reload();
+  };
+  const scope = names === all ? "for matches inside names" : "with this prefix";
+  return (
+    <div class="key-list" style={indentStyle(0)}>
+      <ReadStatus subject="the keys" reading={names} />
+      <ScanStatus names={{ ...names, reload }} covered={`${describeSearch(names)} ${scope}`} />
+      <Rows of={rows} render={(row) => renderKey(row, all.body?.isLarge ?? true, onOpen)} />
+      {rows.length === 0 && !byPrefix.isLoading && !all.isLoading && (
+        <p class="empty">No key matches{all.body?.remaining.length ? " so far" : ""}.</p>
+      )}
+    </div>
+  );
 }

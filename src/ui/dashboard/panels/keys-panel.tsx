@@ -1,25 +1,24 @@
 /** The view for searching, reading, setting and deleting keys. */
-import { useSignal } from "@preact/signals";
-import { useMemo, useRef } from "preact/hooks";
+import { type Signal, useSignal } from "@preact/signals";
 import type { ClientError } from "../../../client/index";
-import { LISTED_MAX } from "../live/listings";
 import { formatCount } from "../view/formats";
+import { ancestorFolders } from "../view/key-tree";
 import { describeReadLimit } from "../view/rights";
 import { keyHash } from "../view/route";
 import { FolderDeletion } from "./folder-deletion";
 import { KeyEditor } from "./key-editor";
-import { KeyList } from "./key-list";
+import { KeySearch, KeyTree } from "./key-list";
 import { Outcome } from "./outcome";
 import { usePage } from "./page-context";
 import { Panel } from "./panel";
-import { ReadStatus } from "./read-status";
 import { SearchField } from "./search-field";
-import { useKeyNames } from "./use-key-names";
 
 export function KeysPanel() {
   const { cluster, route } = usePage();
   /** Kept here, because the editor is remounted after a new key is saved. */
   const outcome = useSignal<string | ClientError | null>(null);
+  /** Counts the creations and deletions on this page, which a large list would not notice. */
+  const generation = useSignal(0);
   const { key } = route.value;
   const dismiss = () => {
     outcome.value = null;
@@ -34,11 +33,14 @@ export function KeysPanel() {
   return (
     <Panel id="keys" title="Keys" note={note}>
       <div class="keys" data-editing={String(key !== null)}>
-        <KeyBrowser edited={key} onNew={() => open("")} onOpen={dismiss} />
+        <KeyBrowser edited={key} generation={generation} onNew={() => open("")} onOpen={dismiss} />
         <KeyEditor
           key={key ? `key ${key}` : "new"}
           edited={key || null}
-          onOpen={open}
+          onOpen={(wanted) => {
+            generation.value += 1;
+            open(wanted);
+          }}
           outcome={outcome}
         />
       </div>
@@ -48,36 +50,25 @@ export function KeysPanel() {
 
 interface KeyBrowserProps {
   readonly edited: string | null;
+  readonly generation: Signal<number>;
   readonly onNew: () => void;
   readonly onOpen: () => void;
 }
 
-/** The list of keys. If the list is truncated, a search queries the server by prefix. */
-function KeyBrowser({ edited, onNew, onOpen }: KeyBrowserProps) {
+function KeyBrowser({ edited, generation, onNew, onOpen }: KeyBrowserProps) {
   const rights = usePage().cluster.rights.value;
   const search = useSignal("");
   const deletedFolder = useSignal<string | null>(null);
   const outcome = useSignal<string | ClientError | null>(null);
-  const isLarge = useRef(false);
-  const all = useKeyNames(isLarge.current && search.value !== "" ? null : "");
-  isLarge.current = all.body?.isTruncated ?? false;
-  const isByPrefix = isLarge.current && search.value !== "";
-  const found = useKeyNames(isByPrefix ? search.value : null);
-  const reading = isByPrefix ? found : all;
-  const listed = reading.body;
-  const names = useMemo(
-    () => listed?.items.filter(({ key_encoding }) => key_encoding === undefined),
-    [listed],
+  const opened = useSignal<ReadonlyMap<string, boolean>>(
+    new Map(ancestorFolders(edited ?? "").map((folder) => [folder, true])),
   );
+  const list = { generation: generation.value, onOpen };
   const rightsNotice = rights && describeReadLimit(rights);
   return (
     <div class="key-side">
       <div class="key-find">
-        <SearchField
-          label="Search"
-          placeholder={isLarge.current ? "Search keys by prefix" : "Search keys"}
-          text={search}
-        />
+        <SearchField label="Search" placeholder="Search keys" text={search} />
         <button type="button" onClick={onNew}>
           New key
         </button>
@@ -87,51 +78,22 @@ function KeyBrowser({ edited, onNew, onOpen }: KeyBrowserProps) {
         <FolderDeletion
           folder={deletedFolder.value}
           outcome={outcome}
+          onDeleted={() => (generation.value += 1)}
           onDone={() => (deletedFolder.value = null)}
         />
       )}
-      <ReadStatus subject="the keys" reading={reading} />
-      {names !== undefined && (
-        <KeyList
-          isTruncated={listed?.isTruncated ?? false}
-          names={names}
-          search={search.value}
-          edited={edited}
-          onOpen={onOpen}
+      {search.value === "" ? (
+        <KeyTree
+          {...list}
+          folder=""
+          depth={0}
+          opened={opened}
           onDeleteFolder={(folder) => (deletedFolder.value = folder)}
         />
-      )}
-      {listed?.items.length === 0 && rightsNotice === null && search.value === "" && (
-        <p class="empty">There are no keys yet.</p>
+      ) : (
+        <KeySearch {...list} text={search.value} />
       )}
       {rightsNotice !== null && <p class="aside">{rightsNotice}</p>}
-      <OmittedKeys
-        binaryKeyCount={(listed?.items.length ?? 0) - (names?.length ?? 0)}
-        isTruncated={listed?.isTruncated ?? false}
-      />
     </div>
   );
 }
-
-/** Notes which keys are not listed: binary keys, and those beyond the size limit. */
-const OmittedKeys = ({
-  binaryKeyCount,
-  isTruncated,
-}: {
-  binaryKeyCount: number;
-  isTruncated: boolean;
-}) => (
-  <>
-    {binaryKeyCount > 0 && (
-      <p class="aside">
-        {formatCount(binaryKeyCount)} binary {binaryKeyCount === 1 ? "key is" : "keys are"} not
-        shown.
-      </p>
-    )}
-    {isTruncated && (
-      <p class="aside">
-        Only the first {formatCount(LISTED_MAX)} keys are listed. Search for a prefix to see others.
-      </p>
-    )}
-  </>
-);

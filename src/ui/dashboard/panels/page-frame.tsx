@@ -12,10 +12,10 @@ import { AccountsPanel } from "./accounts-panel";
 import { ChangesPanel } from "./changes-panel";
 import { ChartPanel } from "./chart-panel";
 import { ClusterPanel } from "./cluster-panel";
+import { CoordinationPanels } from "./coordination-panels";
 import { Findings } from "./findings";
 import { KeysPanel } from "./keys-panel";
 import { LoadPanel } from "./load-panel";
-import { LocksPanels } from "./locks-panel";
 import { LogPanel } from "./log-panel";
 import { Logo, ThemeSelector } from "./masthead-parts";
 import { usePage } from "./page-context";
@@ -60,7 +60,7 @@ export function Page() {
         {view === "keys" && <KeysPanel />}
         {view === "coordination" && (
           <>
-            <LocksPanels />
+            <CoordinationPanels />
             <ChangesPanel />
           </>
         )}

@@ -6,6 +6,10 @@ const grouped = new Intl.NumberFormat("en", { maximumFractionDigits: 0 });
 export const formatCount = (value: number | null): string =>
   value === null ? "–" : grouped.format(value);
 
+/** Formats a count with its noun, as `1 key` or `12,345 keys`. */
+export const formatCountOf = (count: number, one: string, many = `${one}s`): string =>
+  `${formatCount(count)} ${count === 1 ? one : many}`;
+
 /** Formats a rate as `0.8`, `12` or `1,200`. */
 export function formatRate(value: number | null): string {
   if (value === null) return "–";

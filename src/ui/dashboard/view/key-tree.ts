@@ -1,7 +1,7 @@
 /** Keys as a tree: each `/` in a key begins a level. */
 import type { ListedKey } from "../../../client/index";
 
-interface RowBase {
+export interface RowBase {
   /** The part of the key before `title`. */
   readonly parent: string;
   readonly title: string;
@@ -10,7 +10,6 @@ interface RowBase {
 export interface FolderRow extends RowBase {
   /** How many keys are in it, at any depth. */
   readonly count: number;
-  readonly isOpen: boolean;
 }
 export interface KeyRow extends RowBase {
   readonly item: ListedKey;
@@ -41,7 +40,7 @@ export function treeRows(
     while (keys[end]?.key.startsWith(folder)) end += 1;
     const inside = keys.slice(at, end);
     const base = { parent, title: folder.slice(parent.length), depth };
-    rows.push({ ...base, count: inside.length, isOpen: isOpen(folder) });
+    rows.push({ ...base, count: inside.length });
     if (isOpen(folder)) rows.push(...treeRows(inside, isOpen, folder, depth + 1));
     at = end;
   }
@@ -55,7 +54,14 @@ export const ancestorFolders = (key: string): readonly string[] =>
 /** The keys with `text` anywhere in their names, whatever its case, as a flat list. */
 export function foundRows(keys: readonly ListedKey[], text: string): readonly KeyRow[] {
   const wanted = text.toLowerCase();
-  return keys
-    .filter(({ key }) => key.toLowerCase().includes(wanted))
-    .map((item) => ({ item, parent: "", title: item.key, depth: 0 }));
+  return distinctTextKeys(keys.filter(({ key }) => key.toLowerCase().includes(wanted))).map(
+    (item) => ({ item, parent: "", title: item.key, depth: 0 }),
+  );
 }
+
+/** Removes binary keys and duplicates. A key keeps its first position and its last item. */
+export const distinctTextKeys = <Item extends Pick<ListedKey, "key" | "key_encoding">>(
+  items: readonly Item[],
+): Item[] => [
+  ...new Map(items.filter((it) => !it.key_encoding).map((it) => [it.key, it])).values(),
+];

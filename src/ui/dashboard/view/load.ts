@@ -1,6 +1,6 @@
 /** The load of the cluster, from the reports of its nodes. */
 import type { LiveAnswer } from "../../../client/index";
-import { formatCount } from "./formats";
+import { formatCountOf } from "./formats";
 
 /** The load at one moment; null where no node reports a value. */
 export interface PlottedLoad {
@@ -76,11 +76,10 @@ export function withLoad(columns: LoadColumns, atMs: number, load: Load): LoadCo
 
 /** Formats the counts of keys, leases and watches, and omits those that older nodes lack. */
 export function formatTotals(store: LiveAnswer["store"] | null, watches: number | null): string {
-  const part = (count: number | null, one: string, many: string): readonly string[] =>
-    count === null ? [] : [`${formatCount(count)} ${count === 1 ? one : many}`];
-  return [
-    ...part(store?.keys ?? null, "key", "keys"),
-    ...part(store?.leases ?? null, "lease", "leases"),
-    ...part(watches, "watch", "watches"),
-  ].join(", ");
+  const parts = [
+    store !== null && formatCountOf(store.keys, "key"),
+    store?.leases !== undefined && formatCountOf(store.leases, "lease"),
+    watches !== null && formatCountOf(watches, "watch", "watches"),
+  ];
+  return parts.filter(Boolean).join(", ");
 }

@@ -1,24 +1,68 @@
 import { expect, test } from "bun:test";
-import { listLockNames, locksAmong } from "../../../../src/ui/dashboard/view/leases";
+import {
+  collectLeasedKeys,
+  groupLeases,
+  locksAmong,
+} from "../../../../src/ui/dashboard/view/leases";
+
+const lease = (id: string, ...keys: readonly { key: string; key_encoding?: "base64" }[]) => ({
+  ...{ lease: id, ttl_ms: 5_000, expires_in_ms: 4_000, key_count: keys.length },
+  keys: [...keys],
+});
 
 test("finds each lock once among the keys of leases, and ignores other keys", () => {
-  const lease = (id: string, ...keys: readonly { key: string; key_encoding?: "base64" }[]) => ({
-    ...{ lease: id, ttl_ms: 5_000, expires_in_ms: 4_000, key_count: keys.length },
-    keys: [...keys],
-  });
-  const found = listLockNames([
-    lease("1206", { key: "job/4b6" }, { key: "services/a" }, { key: "a/b/4b6" }),
-    lease(
-      "1207",
-      { key: "job/4b7" },
-      { key: "job/4b6x" },
-      { key: "YQ==/4b7", key_encoding: "base64" },
-    ),
-  ]);
-  expect(found).toEqual(["a/b", "job"]);
+  const found = collectLeasedKeys(
+    [
+      lease("1206", { key: "job/4b6" }, { key: "services/a" }, { key: "a/b/4b6" }),
+      lease(
+        "1207",
+        { key: "job/4b7" },
+        { key: "job/4b6x" },
+        { key: "YQ==/4b7", key_encoding: "base64" },
+      ),
+    ],
+    [],
+  );
+  expect(locksAmong(found)).toEqual(["a/b", "job"]);
 });
 
 test("a listed key is a lock only if its name ends with its own lease", () => {
   const keys = [{ key: "job/4b6", lease: "1206" }, { key: "data/4b6" }, { key: "a/1", lease: "2" }];
   expect(locksAmong(keys)).toEqual(["job"]);
+});
+
+test("groups keys by folder without locks, and keeps every lease visible", () => {
+  const leases = [
+    lease("1", { key: "web/b" }, { key: "job/1" }),
+    lease("2", { key: "web/a" }, { key: "owner" }),
+    lease("3", { key: "job/3" }),
+    lease("4"),
+    lease("5", { key: "/w==", key_encoding: "base64" }),
+  ];
+  const search = (text: string) => {
+    const { folders, others } = groupLeases(collectLeasedKeys(leases, []), leases, text);
+    return [...folders, ...others].map(
+      ({ rows, title }) => `${title} ${rows.map((row) => row.name?.title ?? row.lease)}`,
+    );
+  };
+  expect(search("")).toEqual([
+    "(no folder) owner",
+    "web/ a,b",
+    "(no keys) 4",
+    "(other leases) 3,5",
+  ]);
+  expect(search("web/a")).toEqual(["web/ a"]);
+  expect(search("4")).toEqual(["(no keys) 4"]);
+});
+
+test("a scan adds only the keys that the leases cannot list", () => {
+  const scanned = [
+    { key: "a", lease: "1" },
+    { key: "b", lease: "1" },
+    { key: "expired", lease: "2" },
+    { key: "plain" },
+  ];
+  const leases = [{ ...lease("1", { key: "a" }), key_count: 2 }];
+  expect(collectLeasedKeys(leases, scanned)).toEqual(scanned.slice(0, 2));
+  expect(collectLeasedKeys(undefined, scanned)).toEqual(scanned.slice(0, 3));
 });
