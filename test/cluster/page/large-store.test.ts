@@ -10,7 +10,7 @@ import { eventually } from "../harness/deadline";
 import { foundedWith } from "../harness/founding-data";
 import type { NodeProcess } from "../harness/node-process";
 import { isFullSize, sized } from "../harness/size";
-import { show, urlOf, waitForElement, waitForElements } from "./page-actions";
+import { rolesOf, setsKey, show, urlOf, waitForElement, waitForElements } from "./page-actions";
 
 const FOLDERS = ["carts", "events", "orders", "users"];
 const KEYS = sized(60_000, 1_000_000);
@@ -63,7 +63,7 @@ async function browseKeys(page: Page, client: Client): Promise<void> {
   await waitForElement(page, `${rowOf(keyOf(7))} >> text=deleted`);
   expect(scans).toEqual([]);
   expect(await accessibilityViolations(page)).toEqual([]);
-  const covered = await page.getByText("keys so far").textContent();
+  const covered = await page.getByText("entries so far").textContent();
   await page.getByRole("button", { name: "Continue" }).click();
   await waitForElement(page, `li [role="status"]:text("Listed"):not(:text("${covered}"))`);
 
@@ -152,6 +152,29 @@ test.skipIf(!hasBrowser)(
         await watchInstances(page, client);
         expect(consoleErrors).toEqual([]);
         await useLimitedAccount(page, node);
+      }),
+    ),
+  TEST_MS_MAX,
+);
+
+test.skipIf(!hasBrowser)(
+  "short lists stay live, a new key keeps a continued list, and values need no quorum",
+  () =>
+    withCluster(foundedWith({ keys: 16_000, valueBytes: 16 }), (cluster) =>
+      withBrowser(async (browser) => {
+        const { leader, one: home, other } = await rolesOf(cluster);
+        const client = createClient({ endpoints: [`127.0.0.1:${home.apiPort}`] });
+        const { page } = await openPage(browser, `${urlOf(home)}#keys`);
+        await page.click(rowOf("bulk/"));
+        await client.set("later", 1);
+        await waitForElement(page, rowOf("later"));
+        await page.getByRole("button", { name: "Continue" }).click();
+        await waitForElement(page, "text=Listed 16,000 entries.");
+        await setsKey(page, { key: "bulk/z/1", value: "new" }, cluster, home);
+        await waitForElement(page, rowOf("bulk/z/"));
+        await Promise.all([leader.kill(), other.kill()]);
+        await page.locator(rowOf("bulk/0000150")).scrollIntoViewIfNeeded();
+        await waitForElement(page, `${rowOf("bulk/0000150")} >> text=binary data`);
       }),
     ),
   TEST_MS_MAX,

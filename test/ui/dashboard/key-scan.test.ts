@@ -58,3 +58,9 @@ test("the steps together read every key once", async () => {
   while (scan.remaining.length > 0) scan = await continueScan(store, scan);
   expect(keysOf(scan)).toEqual(keys.toSorted());
 });
+
+test("a step stops when its result is no longer needed", async () => {
+  let checks = 0;
+  const scan = await continueScan(storeOf([]), startScan(["a", "b"]), "", () => ++checks === 1);
+  expect(scan.remaining).toEqual([{ prefix: "b" }]);
+});

@@ -27,7 +27,7 @@ test("a pass stops at its limit, and can continue there", async () => {
   const leases = leasesOf(1, 2, 3, 4, 5);
   const first = await scanLeases(leases, NO_LEASES, 2, 2);
   const next = { after: "4", page: 2 };
-  expect([idsOf(first), first.limit]).toEqual([[1, 2, 3, 4], next]);
+  expect([idsOf(first), first.stoppedAt]).toEqual([[1, 2, 3, 4], next]);
   const second = await scanLeases(leases, { ...first, next }, 1, 4);
-  expect([idsOf(second), second.limit]).toEqual([[1, 2, 3, 4, 5], null]);
+  expect([idsOf(second), second.stoppedAt]).toEqual([[1, 2, 3, 4, 5], null]);
 });

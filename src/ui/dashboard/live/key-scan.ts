@@ -38,12 +38,13 @@ export async function continueScan(
   client: Pick<Client, "page">,
   scan: KeyScan,
   folder?: string,
+  isNeeded = () => true,
 ): Promise<KeyScan> {
   const [items, remaining] = [[...scan.items], [...scan.remaining]];
   const isWanted = ({ prefix }: Range) =>
     folder === undefined || !prefix.includes("/", folder.length);
   let { isLarge, requestCount } = scan;
-  for (let bytes = 0; bytes < STEP_BYTES_MAX; requestCount++) {
+  for (let bytes = 0; bytes < STEP_BYTES_MAX && isNeeded(); requestCount++) {
     const range = remaining.shift();
     if (range === undefined) break;
     const page = await client.page({ ...range, keysOnly: true, limit: KEYS_PER_REQUEST });

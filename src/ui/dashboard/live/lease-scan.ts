@@ -11,10 +11,10 @@ export interface LeaseScan {
   /** Where the next read starts, and how many pages precede that. */
   readonly next: { readonly after?: string; readonly page: number };
   /** Where the last pass reached its limit; null if it read all leases. */
-  readonly limit: LeaseScan["next"] | null;
+  readonly stoppedAt: LeaseScan["next"] | null;
 }
 
-export const NO_LEASES: LeaseScan = { items: [], next: { page: 0 }, limit: null };
+export const NO_LEASES: LeaseScan = { items: [], next: { page: 0 }, stoppedAt: null };
 
 /** Reads up to `pageCount` pages of a pass that ends after `pagesMax` pages. */
 export async function scanLeases(
@@ -30,7 +30,7 @@ export async function scanLeases(
     items.push(...found.items);
     if (found.next_after === null) return { ...NO_LEASES, items };
     after = found.next_after;
-    if (++page >= pagesMax) return { ...NO_LEASES, items, limit: { after, page } };
+    if (++page >= pagesMax) return { ...NO_LEASES, items, stoppedAt: { after, page } };
   } while (page < scan.next.page + pageCount);
   const unread = scan.items.filter(({ lease }) => BigInt(lease) > BigInt(after));
   return { ...scan, items: [...items, ...unread], next: { after, page } };

@@ -26,7 +26,7 @@ export function CoordinationPanels() {
   const leases = useRead(mayList ? `leases ${steps.value}` : null, turn, async () => {
     const [before, pagesMax] = [last.current, steps.peek() * PAGES_PER_STEP];
     const isRefresh = before.pagesMax === pagesMax;
-    const from = isRefresh ? before : { ...before, next: before.limit ?? before.next };
+    const from = isRefresh ? before : { ...before, next: before.stoppedAt ?? before.next };
     const count = isRefresh ? PAGES_PER_REFRESH : pagesMax;
     const scan = await scanLeases(cluster.client().leases, from, count, pagesMax);
     last.current = { ...scan, pagesMax };
@@ -45,13 +45,13 @@ export function CoordinationPanels() {
     () => keys && locksAmong(keys).filter((name) => rights && mayRead(rights, `${name}/`)),
     [keys, rights],
   );
-  const isTruncated = Boolean(listed?.limit || (needsScan && scanned?.remaining.length !== 0));
+  const isTruncated = Boolean(listed?.stoppedAt || (needsScan && scanned?.remaining.length !== 0));
   const failure = (mayList ? leases.failure : null) ?? (needsScan ? scan.failure : null);
   return (
     <>
       <LocksPanel names={{ body: items && { items, isTruncated }, failure }} turn={turn} />
       <LeasesPanel keys={{ body: keys, failure }} leases={listed?.items}>
-        {listed?.limit && (
+        {listed?.stoppedAt && (
           <p class="aside scan-status">
             Read {formatCount(listed.items.length)} leases so far, so counts may be too low.
             <Action label="Continue" onClick={() => (steps.value += 1)} />

@@ -17,8 +17,8 @@ import { usePage } from "./page-context";
 import { ReadStatus } from "./read-status";
 import { useIsVisible } from "./use-is-visible";
 import { useKeyNames } from "./use-key-names";
-import { useStoreVersion } from "./use-preview";
 import { useRead } from "./use-read";
+import { useStoreVersion } from "./use-store-version";
 
 /** With at most this many keys, all folders start expanded. */
 const OPEN_KEYS_MAX = 30;
@@ -43,18 +43,17 @@ interface KeyTreeProps extends KeyListProps {
 export function KeyTree(props: KeyTreeProps) {
   const { depth, folder, generation, onDeleteFolder, onOpen, opened } = props;
   const rights = usePage().cluster.rights.value;
-  const names = useKeyNames(folder, { folder, generation });
+  const names = useKeyNames(folder, { isFolder: true, generation });
   const { isLarge = false, items = [] } = names.body ?? {};
-  const startsOpen = useMemo(() => depth === 0 && items.length <= OPEN_KEYS_MAX, [!names.body]);
+  const isLoaded = names.body !== undefined;
+  const startsOpen = useMemo(() => depth === 0 && items.length <= OPEN_KEYS_MAX, [isLoaded]);
   const isOpen = (name: string) => opened.value.get(name) ?? (startsOpen && !isLarge);
   const rows = useMemo(() => {
     const shown = items.filter(({ key, key_encoding }) => !key_encoding && key !== folder);
     return treeRows(shown, (name) => !isLarge && isOpen(name), folder, depth);
   }, [names.body, opened.value]);
   const binaryCount = items.filter(({ key_encoding }) => key_encoding).length;
-  const keyCount = rows.filter((row) => "item" in row).length;
-  const counts = [formatCountOf(rows.length - keyCount, "folder"), formatCountOf(keyCount, "key")];
-  const listed = counts.filter((count) => !count.startsWith("0")).join(" and ") || "no keys";
+  const listed = formatCountOf(rows.length, "entry", "entries");
   const render = (row: FolderRow | KeyRow) => {
     if ("item" in row) return renderKey(row, isLarge, onOpen);
     const name = row.parent + row.title;
@@ -92,7 +91,7 @@ export function KeyTree(props: KeyTreeProps) {
 
 const renderKey = (row: KeyRow, isPolled: boolean, onOpen: () => void) => (
   <li key={`key ${row.item.key}`} style={indentStyle(row.depth)}>
-    <KeyLine row={row} revision={isPolled ? undefined : row.item.mod_revision} onOpen={onOpen} />
+    <KeyLine row={row} revision={row.item.mod_revision} isPolled={isPolled} onOpen={onOpen} />
   </li>
 );
 

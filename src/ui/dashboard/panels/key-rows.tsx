@@ -45,7 +45,7 @@ export function ScanStatus({ names, covered }: { names: KeyNames; covered: strin
   return (
     <p class="aside scan-status">
       <span role="status">
-        {names.isLoading ? "Reading…" : `${covered}${hasMore ? " so far" : ""}.`}
+        {names.isLoading && !names.failure ? "Reading…" : `${covered}${hasMore ? " so far" : ""}.`}
       </span>
       {hasMore && <Action label="Continue" onClick={names.loadMore} />}
       <Action label="Reload" onClick={names.reload} />
@@ -86,18 +86,19 @@ export const FolderLine = ({ count, isOpen, onToggle, row }: FolderLineProps) =>
 
 interface KeyLineProps {
   readonly row: RowBase;
-  /** The key's revision, if the list keeps it current. */
-  readonly revision?: number | undefined;
+  readonly revision?: number;
+  /** False if the list keeps `revision` current. */
+  readonly isPolled: boolean;
   readonly onOpen?: () => void;
 }
 
-export function KeyLine({ onOpen, revision, row }: KeyLineProps) {
+export function KeyLine({ isPolled, onOpen, revision = 0, row }: KeyLineProps) {
   const { cluster, route } = usePage();
   const element = useRef<HTMLAnchorElement>(null);
   const key = row.parent + row.title;
   const rights = cluster.rights.value;
   const isRead = useIsVisible(element) && rights !== null && mayRead(rights, key);
-  const preview = usePreview(isRead ? key : null, revision);
+  const preview = usePreview(isRead ? key : null, revision, isPolled);
   return (
     <a
       ref={element}

@@ -82,7 +82,7 @@ export function LeasesPanel({ children, keys, leases }: LeasesPanelProps) {
 const renderRow = ({ lease, name, status }: LeaseRow, onRevoke: (status: LeaseStatus) => void) => (
   <li key={name?.title ?? lease} class="lease-row" style={indentStyle(1)}>
     {name ? (
-      <KeyLine row={name} />
+      <KeyLine row={name} isPolled />
     ) : (
       <span class="key-line mono">
         <span class="key-title">{lease}</span>

@@ -157,7 +157,7 @@ function useKey(key: string | null): ReadState<TimedKey | null> {
   const query = rights === null || isRefused ? null : key;
   const last = useRef<TimedKey | null>(null);
   const reading = useRead<TimedKey | null>(query, cluster.storeVersion.value, async () => {
-    const current = await readKey(cluster.client(), key ?? "");
+    const { current } = await readKey(cluster.client(), key ?? "", "linearizable");
     // An unchanged key stays the same object, so that nothing is derived from it again.
     if (current?.mod_revision !== last.current?.mod_revision) last.current = current;
     return last.current;
@@ -168,9 +168,17 @@ function useKey(key: string | null): ReadState<TimedKey | null> {
 }
 
 /** Reads a key as a list of one, so that an absent key causes no error in the console. */
-async function readKey(client: Client, key: string): Promise<TimedKey | null> {
-  const [found] = (await client.page({ prefix: key, limit: 1 })).items;
-  if (found?.key !== key || found.key_encoding !== undefined) return null;
+export async function readKey(
+  client: Client,
+  key: string,
+  consistency: "linearizable" | "stale",
+): Promise<{ readonly current: TimedKey | null; readonly revision: number }> {
+  const { items, revision } = await client.page({ prefix: key, limit: 1, consistency });
+  const [found] = items;
+  const isFound = found?.key === key && found.key_encoding === undefined;
+  if (!isFound) return { current: null, revision };
   const leftMs = found.expires_in_ms;
-  return leftMs === undefined ? found : { ...found, expiresAtMs: performance.now() + leftMs };
+  const current =
+    leftMs === undefined ? found : { ...found, expiresAtMs: performance.now() + leftMs };
+  return { current, revision };
 }

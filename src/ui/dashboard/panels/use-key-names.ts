@@ -1,11 +1,15 @@
 /** The keys that the account may read, without their values. */
 import { useSignal } from "@preact/signals";
-import { useRef } from "preact/hooks";
+import { useEffect, useRef } from "preact/hooks";
 import { readablePrefixes } from "../../../client/admin/own-rights";
 import { continueScan, type KeyScan, startScan } from "../live/key-scan";
 import { usePage } from "./page-context";
-import { useStoreVersion } from "./use-preview";
 import { type ReadState, useRead } from "./use-read";
+import { useStoreVersion } from "./use-store-version";
+
+/** A scan of at most this many requests repeats when the store changes. */
+const LIVE_REQUESTS_MAX = 4;
+const PACE_MS = 1_000;
 
 export interface KeyNames extends ReadState<KeyScan> {
   /** Whether `body` is still the result for an earlier prefix or step. */
@@ -15,32 +19,44 @@ export interface KeyNames extends ReadState<KeyScan> {
 }
 
 interface ScanOptions {
-  /** Skips the large subfolders of this folder. */
-  readonly folder?: string;
+  /** Skips large subfolders. */
+  readonly isFolder?: boolean;
   /** The scan restarts when this changes. */
   readonly generation?: number;
-  /** Repeats a large scan too, at this average interval between requests. */
+  /** Repeats a scan of any size, at this average interval between requests. */
   readonly paceMs?: number;
 }
 
-/** Scans `prefix`; null pauses it. A scan that is not large repeats when the store changes. */
+/** Scans `prefix`; null pauses it. A scan that restarts runs as many steps as before. */
 export function useKeyNames(prefix: string | null, options: ScanOptions): KeyNames {
-  const { folder, generation, paceMs = 0 } = options;
+  const { generation, isFolder, paceMs } = options;
+  const folder = isFolder ? (prefix ?? "") : undefined;
   const { cluster } = usePage();
   const rights = cluster.rights.value;
   const prefixes = prefix === null || rights === null ? null : readablePrefixes(rights, prefix);
   const reloads = useSignal(0);
   const id = JSON.stringify([prefixes, generation, reloads.value]);
-  const wanted = useSignal({ id, steps: 1 });
-  const steps = wanted.value.id === id ? wanted.value.steps : 1;
+  const wanted = useSignal({ prefix, steps: 1 });
+  const steps = wanted.value.prefix === prefix ? wanted.value.steps : 1;
+  const neededId = useRef("");
+  if (prefixes !== null) neededId.current = id;
+  useEffect(() => () => (neededId.current = ""), []);
   const last = useRef<KeyScan & { id: string; steps: number }>(undefined);
-  const version = useStoreVersion(paceMs * (last.current?.requestCount ?? 0));
+  const { isLarge = false, requestCount = 0 } = last.current ?? {};
+  const isLive = paceMs !== undefined || !isLarge || requestCount <= LIVE_REQUESTS_MAX;
+  const version = useStoreVersion(requestCount * (paceMs ?? (isLarge ? PACE_MS : 0)));
   const reading = useRead(prefixes && `${id} ${steps}`, version, async () => {
     let scan = last.current;
-    const repeats = scan?.steps === steps && (paceMs > 0 || !scan.isLarge);
+    const repeats = isLive && scan?.steps === steps;
     if (scan?.id !== id || repeats) scan = { ...startScan(prefixes ?? []), id, steps: 0 };
     while (scan.steps < steps) {
-      scan = { ...(await continueScan(cluster.client(), scan, folder)), id, steps: scan.steps + 1 };
+      const next = await continueScan(
+        cluster.client(),
+        scan,
+        folder,
+        () => neededId.current === id,
+      );
+      scan = { ...next, id, steps: scan.steps + 1 };
     }
     last.current = scan;
     return scan;
@@ -48,7 +64,7 @@ export function useKeyNames(prefix: string | null, options: ScanOptions): KeyNam
   return {
     ...reading,
     isLoading: reading.body?.id !== id || reading.body.steps !== steps,
-    loadMore: () => (wanted.value = { id, steps: steps + 1 }),
+    loadMore: () => (wanted.value = { prefix, steps: (reading.body?.steps ?? 0) + 1 }),
     reload: () => (reloads.value += 1),
   };
 }

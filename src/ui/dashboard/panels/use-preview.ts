@@ -1,25 +1,17 @@
 /** Keeps the values of the visible rows current, with one request for all of them. */
-import { computed } from "@preact/signals";
-import { useMemo, useRef } from "preact/hooks";
+import { useRef } from "preact/hooks";
 import type { Client, KeyValue } from "../../../client/index";
-import { nowMs } from "../live/clock";
 import { formatPreview } from "../view/values";
 import { usePage } from "./page-context";
+import { readKey } from "./use-key-draft";
 import { useRead } from "./use-read";
+import { useStoreVersion } from "./use-store-version";
 
 const PREVIEW_LENGTH = 160;
 /** A value is polled at this interval for each `POLLED_BYTES` of its size. */
 const POLL_MS = 2_000;
 const POLLED_BYTES = 10_000;
 const COLLECT_MS = 30;
-
-/** Returns the version of the store, sampled every `periodMs`, or at every change with 0. */
-export function useStoreVersion(periodMs: number): number {
-  const { storeVersion } = usePage().cluster;
-  const turnOf = () => (periodMs === 0 ? storeVersion.value : Math.floor(nowMs.value / periodMs));
-  const turn = useMemo(() => computed(turnOf), [periodMs]);
-  return useMemo(() => storeVersion.peek(), [turn.value]);
-}
 
 const collected: string[] = [];
 let batch: Promise<readonly (KeyValue | null)[]> = Promise.resolve([]);
@@ -34,13 +26,21 @@ async function readInBatch(client: Client, key: string): Promise<KeyValue | null
   return (await batch)[index] ?? null;
 }
 
-/** Reads a key when `revision` changes, or polls it without one. Returns null if it is deleted. */
-export function usePreview(key: string | null, revision: number | undefined) {
+/**
+ * Returns null if the key is deleted. The `revision` that a list reports is fetched with a stale
+ * read, which needs no quorum.
+ */
+export function usePreview(key: string | null, revision: number, isPolled: boolean) {
+  const fetched = useRef(0);
   const { cluster } = usePage();
   const periodMs = useRef(POLL_MS);
   const version = useStoreVersion(periodMs.current);
-  return useRead(key, revision ?? version, async () => {
-    const item = await readInBatch(cluster.client(), key ?? "");
+  return useRead(key, isPolled ? version : revision, async () => {
+    const client = cluster.client();
+    const local = revision > fetched.current ? await readKey(client, key ?? "", "stale") : null;
+    const isCurrent = local !== null && local.revision >= revision;
+    const item = isCurrent ? local.current : await readInBatch(client, key ?? "");
+    fetched.current = revision;
     if (item === null) return null;
     const { expires_in_ms: leftMs, value } = item;
     const { length } = value instanceof Uint8Array ? value : JSON.stringify(value);

@@ -55,9 +55,10 @@ export function groupLeases(
       return { name, lease, status: statuses.get(lease) };
     });
   for (const { lease } of instances) statuses.delete(lease);
+  const wanted = text.toLowerCase();
   const matches = ({ lease, name, status }: LeaseRow) => {
     const names = name ? [name.parent + name.title] : (status?.keys ?? []).map(({ key }) => key);
-    return [lease, status?.owner, ...names].some((field) => field?.includes(text));
+    return [lease, status?.owner, ...names].some((field) => field?.toLowerCase().includes(wanted));
   };
   const group = (all: readonly LeaseRow[], titleOf: (row: LeaseRow) => string): LeaseGroup[] =>
     [...Map.groupBy(all.filter(matches), titleOf)]

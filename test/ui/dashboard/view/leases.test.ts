@@ -51,7 +51,7 @@ test("groups keys by folder without locks, and keeps every lease visible", () =>
     "(no keys) 4",
     "(other leases) 3,5",
   ]);
-  expect(search("web/a")).toEqual(["web/ a"]);
+  expect(search("WEB/a")).toEqual(["web/ a"]);
   expect(search("4")).toEqual(["(no keys) 4"]);
 });
 
