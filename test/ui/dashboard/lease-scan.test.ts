@@ -14,7 +14,7 @@ const leasesOf = (...ids: readonly number[]): Pick<Client["leases"], "list"> => 
 });
 const idsOf = ({ items }: LeaseScan) => items.map(({ lease }) => Number(lease));
 
-test("a refresh replaces only the range that it reads, and a pass starts over at the end", async () => {
+test("a refresh replaces only the range that it reads, and then starts over", async () => {
   let scan = await scanLeases(leasesOf(2, 9, 10, 30, 100), NO_LEASES, 10, 10);
   scan = await scanLeases(leasesOf(1, 9, 20), scan, 1, 10);
   expect(idsOf(scan)).toEqual([1, 9, 10, 30, 100]);

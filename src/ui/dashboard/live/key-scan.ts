@@ -58,7 +58,7 @@ export async function continueScan(
   return { items, remaining, requestCount, isLarge };
 }
 
-/** Splits the keys after a page into those after the last key's group, and the rest of the group. */
+/** Splits the keys after a page into those after the last key's group, and that group's rest. */
 function rangesAfter(prefix: string, items: readonly ListedKey[], cursor: string): Range[] {
   const last = items.at(-1);
   if (last === undefined || last.key_encoding !== undefined) return [{ prefix, cursor }];
