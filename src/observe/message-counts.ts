@@ -1,12 +1,19 @@
 /** Counts the messages sent to and received from each peer, by kind. */
 
-import type { Transport } from "../actors/links/transport";
+import type { Peer, Transport } from "../actors/links/transport";
 import { counter, type Metric } from "../base/metric";
 import { KIND_MAX, kindNames, kindOf } from "../codec/messages";
 import type { NodeId } from "../model/types";
 
 /** Message counts by kind since startup, and their total size as `bytes`. */
 type CountsByKind = Readonly<Record<string, number>>;
+
+/** New members get new IDs, so the entries of former peers would accumulate. */
+function retainPeers(byPeer: Map<NodeId, unknown>, peers: readonly Peer[]): void {
+  for (const known of byPeer.keys()) {
+    if (!peers.some(({ id }) => id === known)) byPeer.delete(known);
+  }
+}
 
 class PeerCounters {
   /** For each peer, one count per kind followed by the byte total. Doubles are exact to 2^53. */
@@ -18,6 +25,10 @@ class PeerCounters {
     const kind = kindOf(message);
     counters[kind] = (counters[kind] ?? 0) + 1;
     counters[KIND_MAX + 1] = (counters[KIND_MAX + 1] ?? 0) + message.length;
+  }
+
+  retain(peers: readonly Peer[]): void {
+    retainPeers(this.#counters, peers);
   }
 
   read(peer: NodeId): CountsByKind {
@@ -79,7 +90,12 @@ export class MessageCounts {
         else this.#dropped.set(to, (this.#dropped.get(to) ?? 0) + 1);
         return isAccepted;
       },
-      setPeers: (peers) => transport.setPeers(peers),
+      setPeers: (peers) => {
+        this.#sent.retain(peers);
+        this.#received.retain(peers);
+        retainPeers(this.#dropped, peers);
+        transport.setPeers(peers);
+      },
       disconnect: (peer, reason) => transport.disconnect(peer, reason),
       redial: (peer) => transport.redial(peer),
       links: () => transport.links(),

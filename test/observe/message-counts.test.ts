@@ -6,7 +6,7 @@ import { MessageCounts } from "../../src/observe/message-counts";
 import { helloOf } from "../codec/hello-fixture";
 import { messages as sampleMessages } from "../codec/sample-messages";
 
-test("counts sent and received messages by peer and kind", async () => {
+test("counts sent and received messages by peer and kind, until the peer is removed", async () => {
   const messages = sampleMessages.map(encodePeerMessage);
   let isTaking = true;
   let inner: TransportHandlers | null = null;
@@ -46,4 +46,13 @@ test("counts sent and received messages by peer and kind", async () => {
   expect(counts.receivedFrom(nodeId(3))).toEqual(counts.sentTo(nodeId(2)));
   expect(counts.receivedFrom(nodeId(2))).toMatchObject({ AppendEntries: 0, bytes: 0 });
   expect(received).toEqual(messages);
+
+  const totalsWithPeers = (...ids: number[]) => {
+    counted.setPeers(ids.map((id) => ({ id: nodeId(id), address: `node-${id}:9080` })));
+    const metrics = counts.metrics([nodeId(2), nodeId(3)]);
+    return metrics.map(({ samples }) => samples.reduce((sum, { value }) => sum + value, 0));
+  };
+  expect(totalsWithPeers(2, 3, 4)).toEqual([bytes, bytes, 1]);
+  expect(totalsWithPeers(3, 4)).toEqual([0, bytes, 0]);
+  expect(totalsWithPeers(4)).toEqual([0, 0, 0]);
 });
