@@ -11,7 +11,7 @@
 import { describe, expect, test } from "bun:test";
 import { findBackups, nextBackup } from "../src/actors/backups/backup-names";
 import { decode, encode } from "../src/api/etcd/protocol/binary";
-import { issueSession, readSession } from "../src/api/service/auth/sessions";
+import { issueSession, readSession } from "../src/api/service/auth/session-tokens";
 import type { Client } from "../src/client";
 import { POSITION, type QueueClient, QueueStore } from "../src/client/queue/store";
 import { encodeCommandWithAccount } from "../src/codec/commands";

@@ -8,7 +8,7 @@ import type { Address, LogIndex, NodeId } from "../model/types";
 import type { RevisionTimesFile } from "../store/directory/revision-times-file";
 import type { KvProjection } from "../store/kv/kv-projection";
 import type { Identity, LogStore, Recovered } from "../store/ports";
-import type { SnapshotStore } from "../store/snapshots/snapshot-files";
+import type { SnapshotStore } from "../store/snapshots/snapshot-store";
 import type { BackupSchedule } from "./backups/backup-scheduler";
 import type { NodeLimits } from "./limits";
 import type { AdvertisedInfo } from "./links/handshake";

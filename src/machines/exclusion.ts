@@ -6,7 +6,7 @@
 import { type Exclusion, findNamesake, type PeerReply } from "../model/enrollment";
 import type { Refusal } from "../model/messages";
 import { type Address, type ClusterId, clusterId, membersOf } from "../model/types";
-import { type History, relation } from "./relation";
+import { type History, relation } from "./cluster-relation";
 
 /** Follows any advice to empty a data directory. */
 export const EMPTY_NODES_WARNING =

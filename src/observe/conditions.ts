@@ -4,7 +4,7 @@
  * to stop. Every run starts healthy. The reasons contain no keys.
  */
 
-import { formatBytes, QUOTA_REJECTS } from "../actors/runtime/phrases";
+import { formatBytes, QUOTA_REJECTS } from "../actors/runtime/status-messages";
 import { remainingQuotaBytes } from "../actors/writes/memory-quota";
 import { type CertificateStatus, type CertificateUse, portLabel } from "../base/certificates";
 import { configurationOf } from "../machines/raft/context";

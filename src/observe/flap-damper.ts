@@ -4,7 +4,7 @@
  * and it leaves that state once it is steady and has tokens again.
  */
 
-import { duration, formatCount } from "../actors/runtime/phrases";
+import { duration, formatCount } from "../actors/runtime/status-messages";
 import { FLAPPING } from "../model/conditions";
 import type { TransitionFields } from "./machine-tracker";
 import type { Transition } from "./transitions";

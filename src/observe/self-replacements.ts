@@ -1,7 +1,7 @@
 /** Reports that this node has recently replaced itself because its data was damaged. */
 
 import type { Clock } from "../actors/runtime/clock";
-import { duration } from "../actors/runtime/phrases";
+import { duration } from "../actors/runtime/status-messages";
 import { gauge, type Metric } from "../base/metric";
 import { recentReplacements } from "../store/directory/damage-records";
 import type { FileSystem } from "../store/ports";

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { duration as logged } from "../../src/actors/runtime/phrases";
+import { duration as logged } from "../../src/actors/runtime/status-messages";
 import { describeBadDuration, parseDurationMs } from "../../src/base/durations";
 import { formatAge } from "../../src/program/cli/format";
 import { formatDuration as onDashboard } from "../../src/ui/dashboard/view/formats";

@@ -1,6 +1,6 @@
 /** Tests how priorities and a hung disk are explained. */
 import { expect, test } from "bun:test";
-import { DISK_HUNG } from "../../src/actors/runtime/phrases";
+import { DISK_HUNG } from "../../src/actors/runtime/status-messages";
 import { explain } from "../../src/observe/why/why";
 import { DEFAULT_TIMING } from "../checker/conditions";
 import { bootReplaying } from "../checker/environment/slow-apply";

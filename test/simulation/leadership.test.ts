@@ -1,6 +1,6 @@
 /** The right node leads: priorities, hung disks, and links below the floor. */
 import { describe, expect, test } from "bun:test";
-import { DISK_HUNG } from "../../src/actors/runtime/phrases";
+import { DISK_HUNG } from "../../src/actors/runtime/status-messages";
 import { planMemory } from "../../src/program/config/memory-plan";
 import { simulate } from "../../src/simulation/cluster/simulation";
 import { DEFAULT_TIMING, MEGABIT } from "../checker/conditions";

@@ -7,10 +7,10 @@
  * The same replies show whether so many voters have lost their data that no leader can be elected.
  */
 
+import { type Relation, relation } from "../../machines/cluster-relation";
 import { describeExclusion, EMPTY_NODES_WARNING, findExclusion } from "../../machines/exclusion";
 import { describeLostMajority, findLostMajority } from "../../machines/lost-majority";
 import { configurationOf, isRemoved } from "../../machines/raft/context";
-import { type Relation, relation } from "../../machines/relation";
 import type { Rival } from "../../model/cluster-status";
 import {
   type InquiryReply,

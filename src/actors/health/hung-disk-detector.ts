@@ -8,7 +8,7 @@
 import type { LogStore } from "../../store/ports";
 import type { RaftActor } from "../raft/raft.actor";
 import type { Logger } from "../runtime/logger";
-import { DISK_HUNG } from "../runtime/phrases";
+import { DISK_HUNG } from "../runtime/status-messages";
 
 export interface HungDiskDetectorOptions {
   readonly raft: Pick<RaftActor, "context" | "step">;

@@ -5,7 +5,7 @@
  */
 import type { Clock } from "../runtime/clock";
 import type { Logger } from "../runtime/logger";
-import { slowDiskMessage } from "../runtime/phrases";
+import { slowDiskMessage } from "../runtime/status-messages";
 
 export const defaultSyncLimits = {
   /** A data sync that takes longer than this is slow. */

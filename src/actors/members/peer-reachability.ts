@@ -5,7 +5,7 @@ import type { ClusterStatus } from "../../model/cluster-status";
 import type { NodeId } from "../../model/types";
 import type { LinkStatus } from "../links/transport";
 import type { RaftActor } from "../raft/raft.actor";
-import { duration } from "../runtime/phrases";
+import { duration } from "../runtime/status-messages";
 import type { ClusterView } from "./cluster-view";
 
 /** The reachability of another member from this node. */

@@ -1,5 +1,5 @@
 import type { LogStore } from "../../store/ports";
-import type { SnapshotWriting } from "../../store/snapshots/snapshot-files";
+import type { SnapshotWriting } from "../../store/snapshots/snapshot-store";
 
 /**
  * Maximum slices per event loop turn when the log is outgrowing the snapshot. With small values

@@ -8,7 +8,7 @@ import type { KvReader } from "../../store/kv/kv-reader";
 import type { Module } from "../raft/module";
 import type { Clock } from "../runtime/clock";
 import type { Deadline, Deadlines } from "../runtime/deadlines";
-import { formatNodes } from "../runtime/phrases";
+import { formatNodes } from "../runtime/status-messages";
 import type { Levels } from "./levels";
 import type { StateReader } from "./state-reader";
 

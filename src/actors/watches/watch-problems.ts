@@ -1,6 +1,6 @@
 /** Describes why watchers of this node get no changes, for the cluster's status. */
 import { isNearlyFull } from "../../model/shares";
-import { shortBudgetMessage, watchesBehindMessages } from "../runtime/phrases";
+import { shortBudgetMessage, watchesBehindMessages } from "../runtime/status-messages";
 import type { StreamBudgets } from "./stream-budgets";
 import type { Watches } from "./watches";
 

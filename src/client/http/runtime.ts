@@ -4,7 +4,7 @@ import { bun } from "../../base/bun";
 import { findProxy, isLoopback } from "../../base/proxy";
 import type { DuplexTransport } from "./duplex";
 import { defer, isEdge, pageOrigin } from "./host";
-import { BYPASS_NEXT, isNext } from "./next";
+import { BYPASS_NEXT, isNext } from "./nextjs";
 import { onAbort } from "./signals";
 
 /** The subset of `fetch` that the client uses. It must not retry requests. */

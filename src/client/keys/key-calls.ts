@@ -10,7 +10,7 @@ import { type ClientError, isClientError } from "../model/errors";
 import { isTxnAnswer } from "../model/responses";
 import type { StaleRead } from "../model/results";
 import { decodeItem, type JsonText } from "../model/values";
-import { type Access, keyAccess } from "../order/lines";
+import { type Access, keyAccess } from "../order/call-index";
 import { Order, type Turn } from "../order/order";
 import { type KeyOperation, lineLength, toCall, txnOperation } from "./key-operation";
 import { readKey } from "./revision-reader";

@@ -11,7 +11,7 @@ import type { CallOptions } from "../http/call";
 import { invalidRequestError } from "../http/error-mapping";
 import { BalsaError, isClientError } from "../model/errors";
 import { isTxnAnswer, type KeyValue, type TxnAnswer } from "../model/responses";
-import { keyAccess } from "../order/lines";
+import { keyAccess } from "../order/call-index";
 import type { KeyCalls } from "./key-calls";
 import { txnOperation } from "./key-operation";
 import type { Operation } from "./txn";

@@ -8,7 +8,7 @@ import { type TtlFields, type TtlOptions, ttlFields } from "../arguments/ttl";
 import { invalidRequestError } from "../http/error-mapping";
 import type { MovedKey, OperationAnswer } from "../model/responses";
 import { decodeItem, encodeBase64, JsonText, type NewValue } from "../model/values";
-import { type Access, prefixAccess } from "../order/lines";
+import { type Access, prefixAccess } from "../order/call-index";
 
 /** A value to store. Objects that JSON would change are rejected at runtime. */
 export type InputValue = NewValue | object;

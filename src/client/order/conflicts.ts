@@ -6,9 +6,9 @@ import {
   CONFLICT_BACKOFF_MS_MAX,
   CONFLICT_BACKOFF_MS_MIN,
 } from "../model/limits";
+import type { Access } from "./call-index";
 import { abortedBeforeWrite, reservedMsOf } from "./deadlines";
 import { FunctionTurn } from "./function-turn";
-import type { Access } from "./lines";
 import type { Order } from "./order";
 
 export interface ConflictOptions extends CallOptions {

@@ -16,8 +16,8 @@ import type { CallOptions } from "../http/call";
 import { unsentError } from "../http/error-mapping";
 import type { ClientError } from "../model/errors";
 import { FUNCTION_TURN_MS_MAX } from "../model/limits";
+import type { Access, Line } from "./call-index";
 import { remainingBounds, reservedMsOf, timedOutBeforeWrite, waitForCaller } from "./deadlines";
-import type { Access, Line } from "./lines";
 import { type Caller, runAs } from "./nesting";
 import { type Commit, NO_BYPASS, type Order, Turn } from "./order";
 

@@ -1,7 +1,7 @@
 /** Finds the function of `update` or `transact` that is making a call, across all clients. */
 import { bun } from "../../base/bun";
 import { createAsyncStorage } from "../http/host";
-import type { Access } from "./lines";
+import type { Access } from "./call-index";
 
 /** A running function. */
 export interface Caller {

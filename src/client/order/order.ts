@@ -21,8 +21,8 @@ import { clientError, contextWithoutAttempt, unsentError } from "../http/error-m
 import { onAbort } from "../http/signals";
 import type { ClientError } from "../model/errors";
 import { BATCH_LENGTH_MAX, BATCH_OPERATIONS_MAX } from "../model/limits";
+import { type Access, Line, Lines } from "./call-index";
 import { reservedMsOf, waitForCaller } from "./deadlines";
-import { type Access, Line, Lines } from "./lines";
 import { type Caller, currentCaller } from "./nesting";
 
 /** Calls that are sent in one batch, each after the one before. */

@@ -8,7 +8,7 @@ import { type Operation, txnBody } from "../keys/txn";
 import { BalsaError, isClientError } from "../model/errors";
 import { isTxnAnswer } from "../model/responses";
 import type { NewValue } from "../model/values";
-import { type Access, keyAccess } from "../order/lines";
+import { type Access, keyAccess } from "../order/call-index";
 import type { AddResult } from "./options";
 import type { QueueStore } from "./store";
 

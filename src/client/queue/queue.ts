@@ -9,7 +9,7 @@ import { invalidRequestError } from "../http/error-mapping";
 import { RevisionReader } from "../keys/revision-reader";
 import { isClientError } from "../model/errors";
 import type { Storable, StoredValue } from "../model/values";
-import { prefixAccess } from "../order/lines";
+import { prefixAccess } from "../order/call-index";
 import { ClaimStore } from "./claims";
 import { type Failure, parseFailure } from "./dead-letter";
 import { addJobs, type CheckedJob } from "./jobs";

@@ -10,7 +10,7 @@ import { Scope } from "../keys/scope";
 import type { TransactionState } from "../keys/transact-state";
 import type { KeyValue } from "../model/responses";
 import type { Storable, StoredValue } from "../model/values";
-import { keyAccess } from "../order/lines";
+import { keyAccess } from "../order/call-index";
 import {
   type AddResult,
   checkedDelay,

@@ -6,9 +6,9 @@ import { assert } from "../../base/assert";
 import { isProvisional } from "../../model/cluster-id";
 import type { ListedPeer } from "../../model/enrollment";
 import type { Configuration, NodeId } from "../../model/types";
+import { relation } from "../cluster-relation";
 import { findExclusion } from "../exclusion";
 import { findLostMajority } from "../lost-majority";
-import { relation } from "../relation";
 import {
   type Admission,
   type Applicant,

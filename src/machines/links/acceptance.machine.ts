@@ -5,7 +5,7 @@
 import { assertEvent, assign, emit, setup } from "xstate";
 import { assert } from "../../base/assert";
 import type { Refusal } from "../../model/messages";
-import { ignoring } from "../ignoring";
+import { ignoring } from "../ignored-events";
 import { seconds } from "./connection.machine";
 
 export interface AcceptanceTimings {

@@ -8,7 +8,7 @@
 import { assertEvent, assign, emit, setup } from "xstate";
 import { assert } from "../../base/assert";
 import type { Hello, Refusal } from "../../model/messages";
-import { ignoring } from "../ignoring";
+import { ignoring } from "../ignored-events";
 import { type BackoffBounds, drawBackoff, jitter, type RandomState, seedRandom } from "../random";
 
 export interface ConnectionTimings extends BackoffBounds {

@@ -9,7 +9,7 @@
  * `resting` after the disk was full.
  */
 
-import { ignoring } from "../ignoring";
+import { ignoring } from "../ignored-events";
 import { initialContext, snapshotterSetup } from "./snapshotter-setup";
 
 /**

@@ -1,7 +1,7 @@
 /** Describes the transitions of the outbound and inbound links to a peer. */
 
 import { CONNECTION_REFUSED } from "../../actors/links/stream";
-import { duration } from "../../actors/runtime/phrases";
+import { duration } from "../../actors/runtime/status-messages";
 import type { AcceptanceContext, AcceptanceEvent } from "../../machines/links/acceptance.machine";
 import type { ConnectionContext, ConnectionEvent } from "../../machines/links/connection.machine";
 import { because, type Explanation } from "../../model/causes";

@@ -1,7 +1,7 @@
 /** Describes the transitions of the Raft machine and of the membership. */
 
 import type { Cause } from "../../actors/runtime/machine-watch";
-import { duration, formatNodes } from "../../actors/runtime/phrases";
+import { duration, formatNodes } from "../../actors/runtime/status-messages";
 import { configurationOf, knownFullDisks, majority, votersOf } from "../../machines/raft/context";
 import { isLoneVoter } from "../../machines/raft/policy/election-delay";
 import type { RaftContext, RaftEvent } from "../../machines/raft/types";

@@ -3,7 +3,7 @@
  * the node acknowledged. Recovery has no statechart, because it runs before the node exists.
  */
 
-import { formatCount } from "../../actors/runtime/phrases";
+import { formatCount } from "../../actors/runtime/status-messages";
 import type { RaftEvent } from "../../machines/raft/types";
 import { because, type Explanation } from "../../model/causes";
 import { membersOf } from "../../model/types";

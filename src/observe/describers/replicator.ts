@@ -1,6 +1,6 @@
 /** Describes the transitions of a follower's replication progress on the leader. */
 
-import { formatCount } from "../../actors/runtime/phrases";
+import { formatCount } from "../../actors/runtime/status-messages";
 import { entriesInFlight, type Progress, type Transfer } from "../../machines/raft/progress";
 import type { RaftEvent } from "../../machines/raft/types";
 import type { NodeId } from "../../model/types";

@@ -1,6 +1,6 @@
 /** Describes the transitions of the machine that takes snapshots and truncates the log. */
 
-import { formatCount } from "../../actors/runtime/phrases";
+import { formatCount } from "../../actors/runtime/status-messages";
 import type {
   SnapshotterContext,
   SnapshotterEvent,

@@ -1,6 +1,6 @@
 /** Reports each budget that is short, and who holds it. */
 
-import { formatAmount, formatList, shortBudgetMessage } from "../../actors/runtime/phrases";
+import { formatAmount, formatList, shortBudgetMessage } from "../../actors/runtime/status-messages";
 import type { ShownHolder } from "../../model/usage";
 import type { HealthCheck, HealthInputs } from "./evidence";
 

@@ -6,7 +6,7 @@ import {
   DISK_ON_RESERVE,
   duration,
   slowDiskMessage,
-} from "../../actors/runtime/phrases";
+} from "../../actors/runtime/status-messages";
 import { findReplacement } from "../../machines/raft/policy/automatic-transfer";
 import type { DiskState } from "../../model/conditions";
 import type { HealthCheck, ProgressInputs } from "./evidence";

@@ -1,7 +1,7 @@
 /** Explains, from the leader's point of view, why each follower is lagging. */
 
 import { type PeerReachability, unreachableMessage } from "../../actors/members/peer-reachability";
-import { duration, formatCount } from "../../actors/runtime/phrases";
+import { duration, formatCount } from "../../actors/runtime/status-messages";
 import type { NodeId } from "../../model/types";
 import { formatTransferProgress } from "../describers/replicator";
 import type { HealthCheck, HealthInputs } from "./evidence";

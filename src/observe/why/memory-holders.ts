@@ -1,6 +1,6 @@
 /** Describes what holds the memory quota, and adds that to a diagnosis. */
 
-import { formatBytes } from "../../actors/runtime/phrases";
+import { formatBytes } from "../../actors/runtime/status-messages";
 import { escapeControls, formatName } from "../../base/control-characters";
 import { textOfKey } from "../../model/key";
 import type { OwnedUsage, UsageReport } from "../../model/usage";

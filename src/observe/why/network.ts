@@ -1,7 +1,7 @@
 /** Explains which links to peers have a long round trip or little bandwidth. */
 
 import type { PeerReachability } from "../../actors/members/peer-reachability";
-import { duration } from "../../actors/runtime/phrases";
+import { duration } from "../../actors/runtime/status-messages";
 import type { HealthCheck, ProgressInputs } from "./evidence";
 
 /** The threshold of the alert `BalsaSlowPeer`. */

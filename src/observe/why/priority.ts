@@ -1,5 +1,5 @@
 /** Lists the leader priorities, and explains when leadership moves to a preferred voter. */
-import { duration, formatCount } from "../../actors/runtime/phrases";
+import { duration, formatCount } from "../../actors/runtime/status-messages";
 import { votersOf } from "../../machines/raft/context";
 import { priorityWaitMs } from "../../machines/raft/policy/automatic-transfer";
 import { orderSuccessors } from "../../machines/raft/policy/successors";

@@ -17,7 +17,7 @@ import {
   term,
 } from "../../model/types";
 import type { LogStore } from "../../store/ports";
-import type { SnapshotReceiving, SnapshotStore } from "../../store/snapshots/snapshot-files";
+import type { SnapshotReceiving, SnapshotStore } from "../../store/snapshots/snapshot-store";
 import { type DiskMark, isSettled, type SimulatedDisk } from "../disk/disk";
 import { overriding } from "../runtime/overriding";
 

@@ -6,7 +6,7 @@ import { TURN_MS_MAX } from "../../../src/actors/snapshots/writing-pace";
 import { dueIndexAfter, entriesBetween } from "../../../src/machines/snapshots/snapshotter-setup";
 import { logIndex, type SnapshotInfo, term } from "../../../src/model/types";
 import type { LogStore } from "../../../src/store/ports";
-import type { SnapshotStore, SnapshotWriting } from "../../../src/store/snapshots/snapshot-files";
+import type { SnapshotStore, SnapshotWriting } from "../../../src/store/snapshots/snapshot-store";
 import { about, foldOf } from "../../store/snapshots/snapshot-rig";
 import { FakeClock } from "../../support/fake-clock";
 

@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import { explainNoLeader } from "../../../src/actors/members/no-leader";
 import { unreachableMessage } from "../../../src/actors/members/peer-reachability";
-import { formatBytes } from "../../../src/actors/runtime/phrases";
+import { formatBytes } from "../../../src/actors/runtime/status-messages";
 import { LocalStatus } from "../../../src/actors/status/local-status";
 import { HISTORY_LEVEL } from "../../../src/model/levels";
 import { simulate } from "../../../src/simulation";

@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import { Authenticator } from "../../../src/api/service/auth/authenticator";
 import { encodeLogin, hashToken } from "../../../src/api/service/auth/secrets";
-import { issueSession } from "../../../src/api/service/auth/sessions";
+import { issueSession } from "../../../src/api/service/auth/session-tokens";
 import { AccessTable } from "../../../src/model/access";
 import { noLeader } from "../../../src/model/errors";
 import { createCryptography } from "../../../src/platform/cryptography";

@@ -1,7 +1,7 @@
 /** The steps that the service runs once per call: validation, authentication and counting. */
 import { expect, test } from "bun:test";
 import { etcdCalls } from "../../../src/api/etcd/service";
-import { SESSION_TTL_MS } from "../../../src/api/service/auth/sessions";
+import { SESSION_TTL_MS } from "../../../src/api/service/auth/session-tokens";
 import { LEASE_TTL_MS_MAX } from "../../../src/model/limits";
 import { setTxn } from "../../../src/model/single-key";
 import { renderMetrics } from "../../../src/observe/metric-text";

@@ -6,7 +6,7 @@ import {
   WAITING_PER_NAME_MAX,
 } from "../../../src/api/service/auth/password-checker";
 import { encodeLogin, readLogin } from "../../../src/api/service/auth/secrets";
-import { ActiveSessions, SESSION_TTL_MS } from "../../../src/api/service/auth/sessions";
+import { ActiveSessions, SESSION_TTL_MS } from "../../../src/api/service/auth/session-tokens";
 import { SignInLog, SUMMARY_MS } from "../../../src/api/service/auth/sign-in-log";
 import { sleep } from "../../../src/api/service/sleep";
 import { ACCOUNTS_MAX, PASSWORD_LENGTH_MAX } from "../../../src/model/limits";

@@ -4,7 +4,7 @@ import { Gateway } from "../../../src/api/etcd/gateway";
 import { etcdCalls } from "../../../src/api/etcd/service";
 import { QUEUES_MAX, WAITING_PER_NAME_MAX } from "../../../src/api/service/auth/password-checker";
 import { encodeLogin } from "../../../src/api/service/auth/secrets";
-import { issueSession, SESSION_TTL_MS } from "../../../src/api/service/auth/sessions";
+import { issueSession, SESSION_TTL_MS } from "../../../src/api/service/auth/session-tokens";
 import { SignInLog, SUMMARY_MS } from "../../../src/api/service/auth/sign-in-log";
 import { bunClock } from "../../../src/platform/clock";
 import { createCryptography } from "../../../src/platform/cryptography";

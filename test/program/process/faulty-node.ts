@@ -65,10 +65,10 @@ if (fault === "partition") {
 }
 
 const { apply } = KvProjection.prototype;
-KvProjection.prototype.apply = function failing(entry) {
+KvProjection.prototype.apply = function failing(entry, unitsMax) {
   assert(!isFailing || fault !== "assertion", "a broken assumption");
   present = this;
-  return apply.call(this, entry);
+  return apply.call(this, entry, unitsMax);
 };
 
 const { put } = KvState.prototype;

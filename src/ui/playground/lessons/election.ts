@@ -1,5 +1,5 @@
 import { type Lesson, prompt, wait } from "../engine/script";
-import { castOf, electionAmong, haveCaughtUp, TIMER_PACE } from "./cast";
+import { castOf, electionAmong, haveCaughtUp, TIMER_PACE } from "./shared-steps";
 
 export const election: Lesson = {
   id: "election",

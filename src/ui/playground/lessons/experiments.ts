@@ -1,7 +1,7 @@
 /** Each experiment plays the same faults with its rule on or off. Only the result differs. */
 import { type Lesson, prompt, wait } from "../engine/script";
 import { SLOW_SYNC_MS } from "../engine/world";
-import { castOf, electionAmong, haveCaughtUp, TIMER_PACE, write } from "./cast";
+import { castOf, electionAmong, haveCaughtUp, TIMER_PACE, write } from "./shared-steps";
 
 export const votingTwice: Lesson = {
   id: "vote-once",

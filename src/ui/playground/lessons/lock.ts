@@ -1,6 +1,6 @@
 import { LOCK_TTL_MS } from "../engine/clients";
 import { type Lesson, prompt, wait } from "../engine/script";
-import { castOf, haveCaughtUp, lastIndex } from "./cast";
+import { castOf, haveCaughtUp, lastIndex } from "./shared-steps";
 
 export const lock: Lesson = {
   id: "lock",

@@ -1,6 +1,6 @@
 import { isVoter } from "../../../machines/raft/context";
 import { type Lesson, prompt, wait } from "../engine/script";
-import { castOf, haveCaughtUp, lastIndex, write } from "./cast";
+import { castOf, haveCaughtUp, lastIndex, write } from "./shared-steps";
 
 const NEW_NODE = 4;
 

@@ -3,7 +3,7 @@ import { logIndex } from "../../../model/types";
 import { type Lesson, prompt, wait } from "../engine/script";
 import { storedIndex } from "../engine/switches";
 import { MESSAGE_BYTES_MAX, type World } from "../engine/world";
-import { castOf, electionAmong, haveCaughtUp, lastIndex } from "./cast";
+import { castOf, electionAmong, haveCaughtUp, lastIndex } from "./shared-steps";
 
 /** Leaves one entry on the leader alone, and a rival entry of a later term on another node. */
 function* createRivalEntries(world: World) {

@@ -1,5 +1,5 @@
 import { type Lesson, prompt, wait } from "../engine/script";
-import { castOf, electionAmong, haveCaughtUp, lastIndex, write } from "./cast";
+import { castOf, electionAmong, haveCaughtUp, lastIndex, write } from "./shared-steps";
 
 export const partition: Lesson = {
   id: "partition",

@@ -1,6 +1,6 @@
 import { type Lesson, prompt, wait } from "../engine/script";
 import { nodeList } from "../engine/steps";
-import { castOf, electionAmong, haveCaughtUp, TIMER_PACE, write } from "./cast";
+import { castOf, electionAmong, haveCaughtUp, TIMER_PACE, write } from "./shared-steps";
 
 export const replication: Lesson = {
   id: "replication",

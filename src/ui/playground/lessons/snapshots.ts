@@ -2,7 +2,7 @@ import { isResponsive } from "../../../machines/raft/policy/successors";
 import { nodeId } from "../../../model/types";
 import { type Lesson, prompt, wait } from "../engine/script";
 import type { World } from "../engine/world";
-import { castOf, haveCaughtUp, lastIndex, write } from "./cast";
+import { castOf, haveCaughtUp, lastIndex, write } from "./shared-steps";
 
 function* snapshot(world: World, node: number) {
   world.perform({ kind: "snapshot", node });

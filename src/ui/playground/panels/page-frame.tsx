@@ -11,8 +11,8 @@ import { GlossaryPanel } from "./glossary-panel";
 import { GuidePanel } from "./guide-panel";
 import { LessonsPanel, RulesPanel } from "./lessons-panel";
 import { LogsPanel } from "./logs-panel";
+import { Transport } from "./playback-controls";
 import { formatTime, StepsPanel } from "./steps-panel";
-import { Transport } from "./transport";
 
 const COPIED_MS = 4000;
 

@@ -5,6 +5,9 @@
  * The offset of a running node is measured. Any other run is assumed to have the offset of the
  * node's adjacent run, or none, unless a handshake contradicts that: the dialing node records the
  * time of its peer's reply, which cannot be later than that record.
+ *
+ * For example, node 1 has offset 0, and at 1,000 ms records a reply that node 2 dated 5,990. At
+ * 7,010, node 2 records a reply dated 2,000. Its offset is thus 4,990 to 5,010, estimated as 5,000.
  */
 import type { Transition } from "../../../client/index";
 import { STALL_SAMPLE_MS } from "../../../model/conditions";
@@ -77,8 +80,8 @@ export function alignJournals<Node extends Journal>(journals: readonly Node[]): 
     const isLive = responded && clock !== null && run.next === undefined;
     return isLive ? [[run, { offsetMs: clock.offset_ms, correction: null }]] : [];
   });
-  let placed: Placements = spread(new Map(measured), runs);
-  while (placed.size < runs.length) placed = assumeOne(placed, runs);
+  let placed: Placements = propagateOffsets(new Map(measured), runs);
+  while (placed.size < runs.length) placed = chooseReferenceClock(placed, runs);
   return journals.map((journal) => {
     const own = [...placed].filter(([run]) => run.journal === journal);
     own.sort(([a], [b]) => runs.indexOf(a) - runs.indexOf(b));
@@ -100,7 +103,9 @@ function readRuns(journal: Journal): readonly Run[] {
   const runs: Run[] = [];
   const groups = splitRuns(journal.transitions);
   for (const transitions of groups) {
-    const [first, last = first, previous] = [transitions[0], transitions.at(-1), runs.at(-1)];
+    const first = transitions[0];
+    const last = transitions.at(-1) ?? first;
+    const previous = runs.at(-1);
     const isLive = journal.responded && transitions === groups.at(-1);
     const anchor = (isLive && journal.clock?.anchor) || last;
     const stepMs = stepOf(first, anchor);
@@ -129,7 +134,8 @@ function addLimits(run: Run, runs: readonly Run[]): void {
       );
     // A clock that is set back shows a time twice, which does not date the reply.
     if (reply === undefined || others.length > 0) continue;
-    const [{ peer, sentMs }, receivedMs] = [reply, record.wall_ms - stepOf(record, run.anchor)];
+    const { peer, sentMs } = reply;
+    const receivedMs = record.wall_ms - stepOf(record, run.anchor);
     run.limits.push({ other: peer, isUpper: true, ms: receivedMs - sentMs, atMs: receivedMs });
     peer.limits.push({ other: run, isUpper: false, ms: sentMs - receivedMs, atMs: sentMs });
   }
@@ -142,7 +148,8 @@ const stepOf = (record: Timestamp, anchor: Timestamp): number =>
 function findStretches(records: readonly Timestamp[], anchor: Timestamp): readonly Stretch[] {
   const stretches: Stretch[] = [];
   for (const [at, record] of records.entries()) {
-    const [last, stepMs] = [stretches.at(-1), stepOf(record, records[at - 1] ?? record)];
+    const last = stretches.at(-1);
+    const stepMs = stepOf(record, records[at - 1] ?? record);
     if (last) last.toMs = record.wall_ms - stepMs;
     if (last && stepMs === 0) continue;
     const fromMs = record.wall_ms - (last ? STALL_SAMPLE_MS : 0);
@@ -153,18 +160,19 @@ function findStretches(records: readonly Timestamp[], anchor: Timestamp): readon
 
 /** Returns the offset that a run has if its clock did not change while the node was down. */
 function assumedOffsetMs({ journal, next, previous, stepMs }: Run, placed: Placements): number {
-  const [later, earlier] = [next && placed.get(next), previous && placed.get(previous)];
+  const later = next && placed.get(next);
+  const earlier = previous && placed.get(previous);
   if (next && later) return later.offsetMs + next.stepMs;
   return earlier ? earlier.offsetMs - stepMs : (journal.clock?.offset_ms ?? 0);
 }
 
 /** Places every run whose offset follows from those of placed ones. Later runs are placed first. */
-function spread(known: Placements, runs: readonly Run[]): Placements {
+function propagateOffsets(known: Placements, runs: readonly Run[]): Placements {
   const placed = new Map(known);
   for (let count = 0; count < placed.size; ) {
     count = placed.size;
     for (const run of runs.toReversed()) {
-      const placement = placed.has(run) ? null : place(run, placed);
+      const placement = placed.has(run) ? null : estimateOffset(run, placed);
       if (placement !== null) placed.set(run, placement);
     }
   }
@@ -172,7 +180,7 @@ function spread(known: Placements, runs: readonly Run[]): Placements {
 }
 
 /** Returns null if the handshakes neither confirm nor contradict the assumed offset. */
-function place(run: Run, placed: Placements): Placement | null {
+function estimateOffset(run: Run, placed: Placements): Placement | null {
   const limits = run.limits
     .flatMap((limit) => {
       const offsetMs = placed.get(limit.other)?.offsetMs;
@@ -202,14 +210,14 @@ function place(run: Run, placed: Placements): Placement | null {
  * No handshake spans a time in which all nodes were down, and none measures an offline report. This
  * trusts the clock with which the fewest others disagree, and then the one with the least offset.
  */
-function assumeOne(placed: Placements, runs: readonly Run[]): Placements {
+function chooseReferenceClock(placed: Placements, runs: readonly Run[]): Placements {
   const open = runs.filter((run) => !placed.has(run));
   const adjacent = open.filter(({ next }) => next && placed.has(next));
   const candidates = adjacent.length > 0 ? adjacent : open.filter(({ next }) => !next);
   const [best] = candidates
     .map((run) => {
       const placement = keepOrder(run, placed);
-      const result = spread(new Map([...placed, [run, placement]]), runs);
+      const result = propagateOffsets(new Map([...placed, [run, placement]]), runs);
       const changes = [...result.values()].filter(
         ({ correction }) => correction && isNotable(correction),
       ).length;

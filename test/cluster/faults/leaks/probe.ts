@@ -24,7 +24,7 @@ const BOUNDS: Readonly<Record<string, Readonly<Record<string, number>>>> = {
   "actors/state/revision-times.ts": { REVISION_SPANS_MAX: 8, OFFSETS_MAX: 4 },
   "api/service/auth/authenticator.ts": { VERIFIED_MAX: 2 },
   "api/service/auth/password-checker.ts": { CACHED_MAX: 2 },
-  "api/service/auth/sessions.ts": { SESSIONS_MAX: 2 },
+  "api/service/auth/session-tokens.ts": { SESSIONS_MAX: 2 },
   "api/service/auth/sign-in-log.ts": { SUMMARY_MS: 100 },
   "observe/flap-damper.ts": { FLAP_REFILL_MS: 10 },
   "observe/load-history.ts": { LOAD_KEPT_MS: 10_000, SLOW_REQUESTS_MAX: 2 },

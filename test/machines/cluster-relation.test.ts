@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { type History, type Relation, relation } from "../../src/machines/relation";
+import { type History, type Relation, relation } from "../../src/machines/cluster-relation";
 import { finalId, importedId, provisionalId, recoveredId } from "../../src/model/cluster-id";
 import type { MemberState } from "../../src/model/enrollment";
 import { clusterId, diskId, initialConfiguration, logIndex, nodeId } from "../../src/model/types";

@@ -4,7 +4,7 @@ import {
   formatCount,
   formatList,
   formatNodes,
-} from "../../../src/actors/runtime/phrases";
+} from "../../../src/actors/runtime/status-messages";
 
 test("duration rounds to a readable unit", () => {
   const formatted = [
