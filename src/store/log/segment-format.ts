@@ -1,5 +1,14 @@
 /**
  * The format of a log segment: a preamble, a header that links it to the earlier log, and batches.
+ *
+ *     preamble: "BALSALOG" · u32 version · u32 CRC-32
+ *     record: "HEAD" · u32 isReset · f64 previousBatch · f64 previousIndex
+ *     for each batch:
+ *       record: "BTCH" · u32 count · f64 number · f64 firstIndex · f64 durableBatch ·
+ *                        f64 commitIndex
+ *       record: an entry, see `codec/entries.ts`; repeated `count` times
+ *
+ * A record starts with its payload's u32 length and u32 CRC-32. Numbers are big-endian.
  */
 
 import { ByteReader, viewOf } from "../../codec/byte-reader";

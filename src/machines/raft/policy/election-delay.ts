@@ -1,7 +1,7 @@
 /**
  * Decides when a node campaigns. The paper has one randomized timeout, and every other term of
  * `electionDelay` deviates from it. None affects safety, because Raft's does not depend on timing.
- * `docs/internals/architecture.md` lists the rules with their tests.
+ * `docs/internals/elections.md` lists the rules with their tests.
  */
 import { drawRandom } from "../../random";
 import { mayVote, otherVoters } from "../context";
