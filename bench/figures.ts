@@ -269,19 +269,11 @@ const SETS = "sets, 64 callers";
 /** The table of the main README. Each row is a rate or a time, and has one peer. */
 export const SUMMARY_ROWS: readonly Row[] = [
   summaryRow("Failover after the leader is killed", "leader killed", "failoverMs"),
-  summaryRow("Reads, 64 callers, usual clients", "gets, 64 callers", "perSecond"),
   summaryRow("Writes, 64 callers, usual clients", SETS, "perSecond"),
-  summaryRow("Write latency, disk syncs of 50 ms", "syncs of 50 ms, sets", "p50Ms"),
-  summaryRow("Failover after the leader freezes", "leader frozen", "failoverMs"),
-  summaryRow("Fleet of 3,000: delivering a change", "one change", "reachMs"),
   summaryRow("Writes, 64 callers, etcd's client for both", SETS, "perSecond", ETCD3),
-  summaryRow("Write latency at five calls a second", "sets, new processes", "p50Ms"),
   summaryRow("Fleet of 3,000: resuming all watches", "a resume after a gap", "reachMs"),
   summaryRow("Single node: restart with a million keys", MILLION_KEYS_RESTART, "failoverMs"),
-  summaryRow("Single node: sustained batched writes", "a full history, sets", "perSecond"),
-  summaryRow("Single node: loading a million keys", MILLION_KEYS_SETS, "perSecond"),
-  summaryRow("Batched writes, etcd's client for both", SETS, "perSecond", GATHERED),
-  summaryRow("Writes, 64 callers, usual clients", SETS, "perSecond", ON_REDIS),
+  summaryRow("Writes, 64 callers, against one Redis", SETS, "perSecond", ON_REDIS),
 ];
 
 const AGAINST_BASE: Columns = { Balsa: "balsa", base: "base" };

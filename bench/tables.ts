@@ -138,20 +138,15 @@ function formatSpeed(speed: Ratio): string {
 /** Formats rates and times in one direction: above 1, Balsa is faster. */
 export function formatSummary(samples: readonly Sample[], rows: readonly Row[]): string {
   const formatRow = (row: Row, peer: Column): readonly string[][] => {
-    const ratios = KINDS.map((kind) => pairedRatio(samples, row, kind, peer));
-    if (ratios.every((ratio) => ratio === null)) return [];
+    const ratio = pairedRatio(samples, row, "Balsa", peer);
+    if (ratio === null) return [];
     const isRate = row.metric === "perSecond";
-    const speeds = ratios.map((ratio) =>
-      ratio ? formatSpeed(isRate ? ratio : invert(ratio)) : "",
-    );
-    const medians = [...KINDS, peer]
-      .map((column) => formatMedian(samples, row, column))
-      .map((text) => (isRate && text !== "" ? `${text}/s` : text));
-    return [[row.label, peer, ...speeds, ...medians]];
+    const figure = (column: Column) => formatMedian(samples, row, column) + (isRate ? "/s" : "");
+    const speed = formatSpeed(isRate ? ratio : invert(ratio));
+    return [[row.label, speed, `${figure("Balsa")}; ${peer} ${figure(peer)}`]];
   };
   const cells = rows.flatMap((row) => PEERS.flatMap((peer) => formatRow(row, peer)));
-  const speeds = ["Balsa from source is", "native Balsa is"];
-  return markdownTable(["", "against", ...speeds, "from source", "native", "the other"], cells);
+  return markdownTable(["", "Balsa's relative speed", "medians"], cells);
 }
 
 /** Checks whether each headline ratio, as printed, is within its spread in `second`. */

@@ -45,18 +45,14 @@ test("the summary has one direction, and names a winner only if it won every rou
   };
   const twice = run(2, 4, 1.25);
   expect(cells(twice, "perSecond")).toEqual([
-    "etcd",
     "**faster**, 2.00× (1.25–4.00)",
-    "4,000/s",
-    "1,000/s",
+    "4,000/s; etcd 1,000/s",
   ]);
   expect(cells(twice, "p50Ms")).toEqual([
-    "etcd",
     "**slower**, 0.50× (0.25–0.80)",
-    "4,000 ms",
-    "1,000 ms",
+    "4,000 ms; etcd 1,000 ms",
   ]);
-  expect(cells(run(2, 4, 0.9), "perSecond")[1]).toStartWith("similar");
+  expect(cells(run(2, 4, 0.9), "perSecond")[0]).toStartWith("similar");
 });
 
 const bothKinds = (native: number): Sample[] => [
@@ -77,11 +73,11 @@ test("shows both kinds of Balsa, in one table for each peer", () => {
   ]);
 });
 
-test("the summary names the kind of each figure", () => {
+test("the summary leaves out the native binary", () => {
   const lines = formatSummary(bothKinds(400), [row]).split("\n").toSpliced(1, 1);
   expect(lines.map((line) => line.split(/ *\| */).slice(2, -1))).toEqual([
-    ["against", "Balsa from source is", "native Balsa is", "from source", "native", "the other"],
-    ["etcd", "**slower**, 0.50×", "**faster**, 2.00×", "100/s", "400/s", "200/s"],
+    ["Balsa's relative speed", "medians"],
+    ["**slower**, 0.50×", "100/s; etcd 200/s"],
   ]);
 });
 

@@ -7,7 +7,20 @@ import { hasPrograms } from "../../support/requirements";
 import { EVENT_MS_MAX } from "../../support/timeouts";
 
 const [tour] = readPage("README.md").split("## A short tour")[1].split("\n## ");
-const commands = [...tour.matchAll(/```sh\n(.*?)\n```/gs)].flatMap(([, text]) => text.split("\n"));
+const linesOf = (block: RegExp) =>
+  [...tour.matchAll(block)].flatMap(([, text]) => text.split("\n"));
+const commands = linesOf(/```sh\n(.*?)\n```/gs);
+const shownLines = linesOf(/```text\n(.*?)\n```/gs);
+
+/** Times, terms and nodes vary between runs, and "…" stands for omitted text. */
+function expectShownLinesIn(output: string): void {
+  const normalize = (text: string) => text.replace(/\d+/g, "0").replace(/ +/g, " ");
+  expect(shownLines).not.toBeEmpty();
+  for (const line of shownLines) {
+    const pattern = normalize(line).split("…").map(RegExp.escape).join(".*");
+    expect(normalize(output)).toMatch(new RegExp(`^${pattern}$`, "m"));
+  }
+}
 
 /** A part of each command, and its output. */
 const STEPS: readonly (readonly [string, RegExp])[] = [
@@ -16,7 +29,7 @@ const STEPS: readonly (readonly [string, RegExp])[] = [
   ["/cluster/status", /"leader":{/],
   ["transfer 1", /node 1/],
   ["isolate leader", /^isolated node 1 from nodes 2 and 3; node [23] leads/],
-  ["minority", /"outcome":"(not_applied|unknown)"/],
+  ["minority", /"outcome":"not_applied"/],
   ["majority", /"revision":2\b/],
   ["heal", /^reconnected node 1; node \d leads/],
   ["/get/name", /"value":"majority"/],
@@ -47,13 +60,20 @@ async function runTour(startCommand: (folder: DevFolder) => string): Promise<voi
     }
   };
   expect(commands).toHaveLength(STEPS.length);
+  const hasSteppedDown = async () =>
+    JSON.parse(await folder.run(`curl ${folder.address(1)}/cluster/status`)).leader === null ||
+    null;
+  const outputs: string[] = [];
   for (const [at, [part, output]] of STEPS.entries()) {
     const command = commands[at].replace(/127\.0\.0\.1:808(\d)/, (_, id) => folder.address(+id));
     expect(command).toContain(part);
-    expect(await folder.run(command)).toMatch(output);
+    if (part === "minority") await eventually("node 1 steps down", EVENT_MS_MAX, hasSteppedDown);
+    outputs.push(await folder.run(command));
+    expect(outputs[at]).toMatch(output);
     if (part === "majority") await allHave([1], "balsa");
     if (part === "heal") await allHave([1, 2, 3], "majority");
   }
+  expectShownLinesIn(outputs.join("\n"));
   await allHave([4, 5], "still here");
   // These are the nodes that `overmind stop n1` stops.
   await folder.balsa("dev kill 1 4");
