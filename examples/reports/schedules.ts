@@ -1,4 +1,7 @@
-// schedules.ts
+/**
+ * Cron schedules on a queue. The key `schedules/NAME` holds a schedule and its next due time. A
+ * delayed job in the queue `ticks` adds the run and the next tick in one transaction.
+ */
 import type { Namespace, Transaction } from "balsa";
 import { Cron } from "croner";
 

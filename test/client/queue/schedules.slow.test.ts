@@ -41,11 +41,10 @@ async function startProcess(schedule = MINUTELY, { clock = now, isFailing = () =
   return { client, close: () => Promise.all([scheduler.close(), worker.close()]) };
 }
 
-test("the manual shows the code that these tests run, and its usage works", async () => {
+test("the manual links to the code that these tests run, and its usage works", async () => {
   await begin();
   const page = readPage("docs/applications/queues.md");
-  const source = readPage("examples/reports/schedules.ts").replace('"balsa"', '"@balsa/client"');
-  expect(page).toContain(`\`\`\`ts\n${source}\`\`\``);
+  expect(page).toContain("(../../examples/reports/schedules.ts)");
 
   const [, usage] = /\/\/ example: schedule\nimport .*?\n(.*?)```/s.exec(page);
   const sent = [];

@@ -39,16 +39,12 @@ function write(file: string, text: string): void {
   writeFileSync(join(app, file), text);
 }
 
-/**
- * Returns a module for each example, padded so that errors have the page's line numbers. An example
- * that starts with a file name, such as `// schedules.ts`, can be imported by the others.
- */
+/** Returns a module for each example, padded so that errors have the page's line numbers. */
 function examplesIn(page: string) {
   const text = readPage(page);
   return [...text.matchAll(/^ *```(?:ts|typescript)\b.*\n([\s\S]*?)^ *```/gm)].map((match) => {
     const line = text.slice(0, match.index).split("\n").length;
-    const name = /^\/\/ ([\w-]+\.ts)\n/.exec(match[1])?.[1] ?? `${line}.ts`;
-    return { file: `${page}/${name}`, code: `${"\n".repeat(line)}${match[1]}export {};\n` };
+    return { file: `${page}/${line}.ts`, code: `${"\n".repeat(line)}${match[1]}export {};\n` };
   });
 }
 
@@ -57,6 +53,10 @@ test("every TypeScript example of the manual and the README compiles", async () 
   const examples = pages.flatMap(examplesIn);
   expect(examples.length).toBeGreaterThan(40);
   for (const { code, file } of examples) write(file, code);
+  write(
+    "docs/applications/queues.md/schedules.ts",
+    readPage("examples/reports/schedules.ts").replace('"balsa"', '"@balsa/client"'),
+  );
   write("context.d.ts", CONTEXT);
   write("schema-types.ts", readPage("test/cluster/install/schema-types.ts"));
   write("package.json", '{"private":true,"type":"module"}');

@@ -75,6 +75,8 @@ test(
     Operator.run(async (operator) => {
       const prepare = section("machines.md#Prepare the files");
       await operator.run(`ln -s ${projectRoot}/deploy deploy`);
+      const target = prepare.command("build:binary").split(" ").at(-1);
+      await operator.run(`cp dist/balsa dist/balsa-${target}`);
       await operator.run(`${prepare.command("balsa certs")}\n${prepare.command("openssl")}`);
       const secret = (name: string) => readFileSync(operator.path(`certs/${name}`), "utf8").trim();
       operator.clientOptions = { ca: secret("ca.crt"), token: `admin:${secret("admin-password")}` };

@@ -86,7 +86,7 @@ export class Operator {
     ]);
     const PATH = `${this.path("dist")}:${process.env.PATH}`;
     const env = { ...cleanEnvironment(), ...Object.fromEntries(variables), PATH, no_proxy: "*" };
-    const command = ["sh", "-ec", this.localize(script)];
+    const command = ["sh", "-ec", this.localize(script).replaceAll("npx balsa", "balsa")];
     return Bun.spawn(command, { cwd: this.folder, env, stdout: output, stderr: output });
   }
 
