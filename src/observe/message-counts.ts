@@ -1,6 +1,6 @@
 /** Counts the messages sent to and received from each peer, by kind. */
 
-import type { Peer, Transport } from "../actors/links/transport";
+import type { Transport } from "../actors/links/transport";
 import { counter, type Metric } from "../base/metric";
 import { KIND_MAX, kindNames, kindOf } from "../codec/messages";
 import type { NodeId } from "../model/types";
@@ -8,32 +8,21 @@ import type { NodeId } from "../model/types";
 /** Message counts by kind since startup, and their total size as `bytes`. */
 type CountsByKind = Readonly<Record<string, number>>;
 
-/** New members get new IDs, so the entries of former peers would accumulate. */
-function retainPeers(byPeer: Map<NodeId, unknown>, peers: readonly Peer[]): void {
-  for (const known of byPeer.keys()) {
-    if (!peers.some(({ id }) => id === known)) byPeer.delete(known);
-  }
-}
-
 class PeerCounters {
   /** For each peer, one count per kind followed by the byte total. Doubles are exact to 2^53. */
-  readonly #counters = new Map<NodeId, Float64Array>();
+  readonly byPeer = new Map<NodeId, Float64Array>();
 
   add(peer: NodeId, message: Uint8Array): void {
-    const counters = this.#counters.get(peer) ?? new Float64Array(KIND_MAX + 2);
-    this.#counters.set(peer, counters);
+    const counters = this.byPeer.get(peer) ?? new Float64Array(KIND_MAX + 2);
+    this.byPeer.set(peer, counters);
     const kind = kindOf(message);
     counters[kind] = (counters[kind] ?? 0) + 1;
     counters[KIND_MAX + 1] = (counters[KIND_MAX + 1] ?? 0) + message.length;
   }
 
-  retain(peers: readonly Peer[]): void {
-    retainPeers(this.#counters, peers);
-  }
-
   read(peer: NodeId): CountsByKind {
     const sum = (kinds: readonly number[]) =>
-      kinds.reduce((total, kind) => total + (this.#counters.get(peer)?.[kind] ?? 0), 0);
+      kinds.reduce((total, kind) => total + (this.byPeer.get(peer)?.[kind] ?? 0), 0);
     const counts = kindNames.map(([name, kinds]) => [name, sum(kinds)]);
     return { ...Object.fromEntries(counts), bytes: sum([KIND_MAX + 1]) };
   }
@@ -91,9 +80,11 @@ export class MessageCounts {
         return isAccepted;
       },
       setPeers: (peers) => {
-        this.#sent.retain(peers);
-        this.#received.retain(peers);
-        retainPeers(this.#dropped, peers);
+        // New members get new IDs, so the entries of former peers would accumulate.
+        const ids = new Set(peers.map(({ id }) => id));
+        for (const byPeer of [this.#sent.byPeer, this.#received.byPeer, this.#dropped]) {
+          for (const id of byPeer.keys()) if (!ids.has(id)) byPeer.delete(id);
+        }
         transport.setPeers(peers);
       },
       disconnect: (peer, reason) => transport.disconnect(peer, reason),
