@@ -147,6 +147,7 @@ export class S3Client {
   async #sign({ body, method }: S3Request, url: URL): Promise<Headers> {
     const { AwsV4Signer } = await import("aws4fetch");
     const headers = {
+      // Buckets with Object Lock require this checksum.
       ...(body && { "content-md5": createHash("md5").update(body).digest("base64") }),
       // The signature covers the body through its MD5, so a large part is hashed only once.
       "x-amz-content-sha256": body ? "UNSIGNED-PAYLOAD" : createHash("sha256").digest("hex"),

@@ -23,7 +23,7 @@ import { runRound } from "./round";
 const ROUNDS_PER_CYCLE = 4;
 const MEASURED_CYCLES = 10;
 const MEASURED_ROUNDS = MEASURED_CYCLES * ROUNDS_PER_CYCLE;
-/** Less than one object per round. The rest allows for caches that are emptied when full. */
+/** Below one object per round, but above the variation of caches that are emptied when full. */
 const HOLDER_GROWTH_MAX = 0.75 * MEASURED_ROUNDS;
 /** For a leak that is spread over many holders, and for a buffer that grows. */
 const TOTAL_GROWTH_MAX = { objects: 200, bytes: 256 * 1024 };
@@ -123,7 +123,7 @@ async function findUncalled(target: Target, kinds: readonly string[]): Promise<r
 }
 
 test(
-  "a node's live heap stays level under every kind of call, except for a planted leak",
+  "a node's live heap stays level under every kind of call, and a planted leak is detected",
   async () => {
     const etcdPort = freePort();
     const cluster = createCluster(etcdPort);
