@@ -271,8 +271,9 @@ export const SUMMARY_ROWS: readonly Row[] = [
   summaryRow("Failover after the leader is killed", "leader killed", "failoverMs"),
   summaryRow("Writes, 64 callers, usual clients", SETS, "perSecond"),
   summaryRow("Writes, 64 callers, etcd's client for both", SETS, "perSecond", ETCD3),
-  summaryRow("Fleet of 3,000: resuming all watches", "a resume after a gap", "reachMs"),
   summaryRow("Single node: restart with a million keys", MILLION_KEYS_RESTART, "failoverMs"),
+  summaryRow("3,000 simulated clients resume their watches", "a resume after a gap", "reachMs"),
+  summaryRow("2,000 simulated clients with TLS: full restart", "TLS, full restart", "servedMs"),
   summaryRow("Writes, 64 callers, against one Redis", SETS, "perSecond", ON_REDIS),
 ];
 
