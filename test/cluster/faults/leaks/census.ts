@@ -12,6 +12,8 @@ export const UNNAMED_HOLDER = "a Map, a Set or the runtime";
 const NOTHING: Amount = { objects: 0, bytes: 0 };
 /** Compiled code and object shapes, which the engine adds and discards as functions become hot. */
 const ENGINE_CLASS = /CodeBlock|Executable|^Structure|RareData|^(Symbol|Property)Table|Enumerator/;
+/** The references with which the probe tracks collections. A node has none of its own. */
+const PROBE_CLASS = "WeakRef";
 
 /** A node is `id, bytes, class, flags`, and an edge is `from, to, type, name`. */
 type Row = [number, number, number, number];
@@ -44,7 +46,7 @@ function findHolders(snapshot: Bun.HeapSnapshot, ids: ReadonlySet<number>): Map<
 export function takeCensus(snapshot: Bun.HeapSnapshot): Census {
   const nodes = toRows(snapshot.nodes)
     .map(([id, bytes, type]) => ({ id, bytes, type: String(snapshot.nodeClassNames[type]) }))
-    .filter(({ type }) => !ENGINE_CLASS.test(type));
+    .filter(({ type }) => !ENGINE_CLASS.test(type) && type !== PROBE_CLASS);
   const ids = new Set(nodes.map(({ id }) => id));
   const holders = findHolders(snapshot, ids);
   // Constants are discarded with their code, which would hide a leak of as many strings.

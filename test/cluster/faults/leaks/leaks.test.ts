@@ -95,17 +95,22 @@ async function measure(cluster: Cluster, when: string) {
   rmSync(file, { force: true });
   cluster.node(1).signal("SIGUSR2");
   await until(() => existsSync(file), RETRYING);
-  const { heapBytes, kinds, objects, snapshot }: Probe = await Bun.file(file).json();
+  const { heapBytes, kinds, snapshot }: Probe = await Bun.file(file).json();
   const census = takeCensus(snapshot);
   const data = sum(census.values());
-  console.log(
-    `${when}: ${objects} objects in ${heapBytes} bytes; data: ${data.objects} in ${data.bytes}`,
-  );
+  console.log(`${when}: heap of ${heapBytes} bytes; ${data.objects} data objects in ${data.bytes}`);
   return { census, kinds };
 }
 
+/** The engine caches the property names of each object shape. They count only toward the total. */
+const ENGINE_STRINGS = `string in ${UNNAMED_HOLDER}`;
+
 const findLeaks = (growth: Census) =>
-  Object.fromEntries([...growth].filter(([, { objects }]) => objects > HOLDER_GROWTH_MAX));
+  Object.fromEntries(
+    [...growth].filter(
+      ([name, { objects }]) => name !== ENGINE_STRINGS && objects > HOLDER_GROWTH_MAX,
+    ),
+  );
 
 /** Returns the routes, etcd methods and kinds of request that the node has not served. */
 async function findUncalled(target: Target, kinds: readonly string[]): Promise<readonly string[]> {
@@ -146,9 +151,10 @@ test(
       expect(findLeaks(growth)).toEqual({});
       expect(sum(growth.values()).objects).toBeLessThan(TOTAL_GROWTH_MAX.objects);
       expect(sum(growth.values()).bytes).toBeLessThan(TOTAL_GROWTH_MAX.bytes);
-      expect(findLeaks(subtract(leaking.census, before.census))).toContainKey(
+      expect(findLeaks(subtract(leaking.census, before.census))).toContainKeys([
         `Object in ${UNNAMED_HOLDER}`,
-      );
+        "string in collections",
+      ]);
     } catch (error) {
       cluster.showLogs();
       throw error;

@@ -2,13 +2,13 @@
  * Preloaded into a node. It lowers the bounds of the caches, plants a leak, and records the kinds
  * of request. On SIGUSR2, it writes a `Probe` to `PROBE_FILE`, and then frees what it has leaked.
  */
-import { heapStats } from "bun:jsc";
+import { heapSize } from "bun:jsc";
 import { readFileSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { trackCollections } from "./collections";
 
 export interface Probe {
   readonly heapBytes: number;
-  readonly objects: number;
   readonly kinds: readonly string[];
   readonly snapshot: Bun.HeapSnapshot;
 }
@@ -45,8 +45,9 @@ for (const [file, bounds] of Object.entries(BOUNDS)) {
   });
 }
 
+const listStrings = trackCollections();
 const kinds = new Set<string>();
-const plantedLeak = new Set<object>();
+const plantedLeak = new Map<string, object>();
 /** The leak starts after the first measurement. */
 let isLeaking = false;
 
@@ -58,20 +59,25 @@ for (const method of ["run", "execute"] as const) {
     const [{ kind }] = args;
     kinds.add(kind);
     // Each round makes one such request.
-    if (isLeaking && method === "run" && kind === "settings") plantedLeak.add({});
+    if (isLeaking && method === "run" && kind === "settings")
+      plantedLeak.set(crypto.randomUUID(), {});
     return Reflect.apply(original, this, args);
   };
 }
 
 process.on("SIGUSR2", async () => {
   // Finalizers run between collections, and release further objects.
-  for (let pass = 0; pass < 3; pass++) {
+  for (let pass = 0; pass < 4; pass++) {
     await Bun.sleep(0);
     Bun.gc(true);
+    // The snapshot shows this property as the holder of the strings.
+    Object.assign(globalThis, { collections: listStrings() });
   }
-  const { heapSize: heapBytes, objectCount: objects } = heapStats();
+  await Bun.sleep(0);
+  // The result of `heapStats` has over a hundred objects, which the snapshot could count.
+  const heapBytes = heapSize();
   const snapshot = Bun.generateHeapSnapshot();
-  const probe: Probe = { heapBytes, objects, kinds: [...kinds], snapshot };
+  const probe: Probe = { heapBytes, kinds: [...kinds], snapshot };
   const file = String(process.env.PROBE_FILE);
   writeFileSync(`${file}.partial`, JSON.stringify(probe));
   renameSync(`${file}.partial`, file);
