@@ -5,7 +5,6 @@ import { $ } from "bun";
 import { projectRoot } from "../architecture/source";
 import { checkOutVersion } from "../cluster/harness/earlier-version";
 import { EXECUTABLE, kindOf } from "../cluster/harness/executable";
-import { bunOf } from "../cluster/harness/node-process";
 import { RELEASES } from "../released/releases";
 
 export const IMAGE_REPOSITORY = "localhost/balsa";
@@ -32,7 +31,7 @@ export async function buildImages(folder: string): Promise<void> {
   };
   const buildBalsa = async (root: string, archive: string) => {
     const flags = root === projectRoot && kindOf(EXECUTABLE) === "native" ? ["--native"] : [];
-    await $`${bunOf(root)} scripts/build-rootfs.ts ${flags}`.cwd(root).quiet();
+    await $`${join(root, "scripts/bun.sh")} scripts/build-rootfs.ts ${flags}`.cwd(root).quiet();
     const chart = await Bun.file(join(root, "deploy/helm/balsa/Chart.yaml")).text();
     const { appVersion } = Bun.YAML.parse(chart) as { appVersion: string };
     const [file, rootfs] = [join(root, "deploy/Containerfile"), join(root, "dist/rootfs")];

@@ -30,8 +30,8 @@ export interface NodeOptions {
 
 const LOG_LINES_SHOWN = 60;
 
-/** Returns the Bun that a checkout has installed. */
-export const bunOf = (root: string): string => join(root, "node_modules/.bin/bun");
+/** Returns the Bun of an early release. From 0.8.0 on, only a development install has this link. */
+const bunOf = (root: string): string => join(root, "node_modules/.bin/bun");
 
 /** Returns the environment without inherited settings of Balsa and of the allocator. */
 export const cleanEnvironment = (): Record<string, string | undefined> =>
