@@ -29,6 +29,8 @@ async function onBoth<Value>(run: (side: Side) => Value | Promise<Value>): Promi
 /** The watch streams of one caller, and the request of each watch. */
 interface Watches extends Both<Watcher> {
   readonly requests: Map<string, Draft<"WatchCreateRequest">>;
+  /** The streams keep the tokens that opened them, even if the caller logs in again. */
+  readonly tokens: Both<string> | undefined;
 }
 
 export class Comparison {
@@ -127,6 +129,7 @@ export class Comparison {
     method: Exchange["method"],
     request: Exchange["request"],
     replies: Both<Reply>,
+    tokens = this.#tokens.get(caller),
   ): Promise<boolean> {
     this.count++;
     const exchange: Exchange = {
@@ -136,7 +139,7 @@ export class Comparison {
       request,
       compactedRevision: this.#compactedRevision,
       isSignedIn: async () =>
-        !isUnknown(await this.#send("etcd", caller, ["Range", { key: bytes("a") }])),
+        !isUnknown(await this.servers.etcd.call("Range", { key: bytes("a") }, tokens?.etcd)),
       mayRead: (span) => this.#permits(caller, { request_range: span }),
       mayWrite: (span) => this.#permits(caller, { request_delete_range: span }),
       readLease: async (ID) => {
@@ -177,6 +180,7 @@ export class Comparison {
         (side) => new Watcher(this.servers[side], this.#tokens.get(caller)?.[side]),
       )),
       requests: new Map(),
+      tokens: this.#tokens.get(caller),
     };
     this.#watches.set(caller, watches);
     if (!create_request) {
@@ -186,7 +190,7 @@ export class Comparison {
       return;
     }
     const replies = await onBoth((side) => watches[side].create(create_request));
-    await this.#compare(caller, "Watch", create_request, replies);
+    await this.#compare(caller, "Watch", create_request, replies, watches.tokens);
     const { canceled, watch_id = "0" } = replies.etcd;
     // If only one server has created the watch, their later IDs differ.
     const haveDiverged = canceled !== replies.balsa.canceled;
