@@ -13,6 +13,7 @@ export const RELEASES = [
   "cb4e5fd",
   "b1bc7a9",
   "0270790",
+  "00b3146",
 ] as const;
 export type Release = (typeof RELEASES)[number];
 
