@@ -1,4 +1,4 @@
-import { describe, expect, test } from "bun:test";
+import { describe, expect, spyOn, test } from "bun:test";
 import { compress, decompress, store, unpackStored } from "../../../src/store/snapshots/zstd";
 
 const LENGTHS = [0, 1, 255, 256, 65_791, 65_792, 131_072, 131_073, 300_000];
@@ -23,6 +23,14 @@ describe("zstd", () => {
     new DataView(lying.buffer, lying.byteOffset).setUint32(6, 70_000, true);
     expect(decompress(bomb, 2 ** 24)).not.toBeNull();
     expect(decompress(lying, 70_000)).toBeNull();
+  });
+
+  test("rejects further frames without decoding them", () => {
+    const frame = compress(new Uint8Array(300_000));
+    using decode = spyOn(Bun, "zstdDecompressSync");
+    expect(decompress(Buffer.concat([frame, frame]), 300_000)).toBeNull();
+    expect(decompress(frame, 300_000)).toHaveLength(300_000);
+    expect(decode).toHaveBeenCalledTimes(1);
   });
 
   test("returns null for a compressed frame that is cut off anywhere", () => {
