@@ -67,7 +67,7 @@ const Password = Type.String({
 export const AccountParams = t.Object({ account: Name });
 export const RightsBody = Type.Object(rights, {
   ...noExtraProperties,
-  examples: [{ read: ["app/"] }],
+  examples: [{ read: ["app/"], write: ["app/jobs/"], cluster: "none" }],
 });
 export const PasswordBody = Type.Object(
   { password: Password },
