@@ -33,6 +33,7 @@ export const etcdGrpc = (
     admit: (path, headers) => metrics.countRefusal(path as MethodPath, admit(path, headers)),
     memory,
     turns,
+    streamTurns: new Turns(setImmediate),
     traffic: metrics.traffic,
     stopped: { code: STATUS.UNAVAILABLE, message: "etcdserver: server stopped" },
     limits: grpcLimits(limits),

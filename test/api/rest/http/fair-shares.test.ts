@@ -297,13 +297,13 @@ describe("a backup", () => {
 
 describe("a caller's own requests", () => {
   /** JSON escapes each character as six bytes. */
-  const ESCAPED = "\u0001".repeat(400_000);
-  const BYTES_PER_MS = 125;
+  const ESCAPED = "\u0001".repeat(150_000);
+  const BYTES_PER_MS = 25;
 
   test.each([
     ["/v1/kv/k", {}],
     ["/v1/batch", { method: "POST", body: '{"get":"k"}\n' }],
-  ])("do not cut off its reader of %s at 1 Mbit/s", async (path, init) => {
+  ])("do not cut off its reader of %s at 25 KB/s", async (path, init) => {
     const { as, node } = shared({ largeBytesMax: 100_000 });
     await node.put([["k", ESCAPED]]);
     const slow = await as("a", path, init);
