@@ -1,7 +1,8 @@
-/** Finds the memory limit of this process, and keeps garbage from exceeding it. */
+/** Finds the memory limit of this process, and warns or collects garbage when it is near. */
 import { readFileSync } from "node:fs";
 import { totalmem } from "node:os";
 import { dirname, join } from "node:path";
+import { formatBytes } from "../base/wording";
 
 /** Returns the contents of a file, or null if it cannot be read. */
 export type ReadText = (path: string) => string | null;
@@ -77,6 +78,35 @@ export function readResidentBytes(): number | null {
     // On Linux this opens a file, which fails while clients hold all file descriptors.
     return null;
   }
+}
+
+/** Loading warns above this share of the limit. The rest must last until the next check. */
+const WARN_FROM_SHARE = 0.8;
+/** Reading the resident memory costs more than a small step of loading. */
+const LOADING_CHECK_MS = 1;
+
+/**
+ * Returns a function to call at each step of loading data, which blocks timers. It warns once if
+ * the process nears `limitBytes`, because the kernel would kill it without a message.
+ */
+export function createLoadingCheck(
+  warn: (message: string) => void,
+  limitBytes: number = detectMemoryLimit(),
+): () => void {
+  let dueMs = 0;
+  return () => {
+    const nowMs = performance.now();
+    if (nowMs < dueMs) return;
+    dueMs = nowMs + LOADING_CHECK_MS;
+    const residentBytes = readResidentBytes() ?? 0;
+    if (residentBytes < WARN_FROM_SHARE * limitBytes) return;
+    dueMs = Number.POSITIVE_INFINITY;
+    warn(
+      `the data may not fit into memory: this process uses ${formatBytes(residentBytes)} of its ` +
+        `limit of ${formatBytes(limitBytes)} while loading; if it is killed, raise the limit or ` +
+        "use a larger machine, and run the same command again",
+    );
+  };
 }
 
 /** Garbage is collected early above this share of the limit. */

@@ -24,7 +24,7 @@ export const ALLOWED_IMPORTS: Readonly<Record<string, readonly string[]>> = {
     ...FRONT_ENDS,
     ...CORE,
   ],
-  "program/cli": ["ui/report", "client", "platform/hangup", "platform/sync"],
+  "program/cli": ["ui/report", "client", "platform/hangup", "platform/memory", "platform/sync"],
   "ui/playground": ["ui/dashboard", "simulation", "client", "actors", "machines", "codec"],
   "ui/report": ["ui/dashboard", "client"],
   "ui/dashboard": ["client"],

@@ -1,6 +1,10 @@
 /** Reading the resident memory can fail, for example when no file descriptor is free. */
 import { expect, spyOn, test } from "bun:test";
-import { collectGarbageNear, readResidentBytes } from "../../src/platform/memory";
+import {
+  collectGarbageNear,
+  createLoadingCheck,
+  readResidentBytes,
+} from "../../src/platform/memory";
 
 test("the memory check survives a failed reading, and runs again", () => {
   expect(readResidentBytes()).toBeGreaterThan(0);
@@ -16,4 +20,17 @@ test("the memory check survives a failed reading, and runs again", () => {
     rss.mockRestore();
     timers.mockRestore();
   }
+});
+
+test("loading warns once, and only near the limit", () => {
+  using rss = spyOn(process.memoryUsage, "rss");
+  using now = spyOn(performance, "now");
+  const warnings = [];
+  const check = createLoadingCheck((message) => warnings.push(message), 100 * 2 ** 20);
+  for (const [step, mebibytes] of [10, 79, 81, 95].entries()) {
+    rss.mockReturnValue(mebibytes * 2 ** 20);
+    now.mockReturnValue(10 * step);
+    check();
+  }
+  expect(warnings).toEqual([expect.stringContaining("81 MiB of its limit of 100 MiB")]);
 });

@@ -11,7 +11,7 @@ import { CHUNK_BYTES, decompress, type Member } from "./members";
 /** Enough for a compressed file in a compressed archive. */
 export const PACKING_LAYERS_MAX = 3;
 /** Far more than fits into a node's memory. */
-const UNPACKED_BYTES_MAX = 256 * 1024 ** 3;
+export const UNPACKED_BYTES_MAX = 256 * 1024 ** 3;
 /** How much of a file identifies it. */
 const START_BYTES = 512;
 const SHOWN_NAMES_MAX = 5;

@@ -65,6 +65,7 @@ describe("certificate files", () => {
   const wrong: readonly (readonly [what: string, files: Partial<Credentials>, reason: string])[] = [
     ["half a certificate", { cert: old.cert.slice(0, 200) }, ""],
     ["half an authority", { ca: ours.certificate.slice(0, 200) }, ""],
+    ["an oversized authority", { ca: ours.certificate.padEnd(2 ** 24 + 1) }, ""],
     ["no authority", { ca: "" }, ""],
     ["another key", { key: lasting(30).key }, "the key does not match the certificate"],
     ["an expired certificate", credentialsOf({ notAfter: PAST }), "it has expired"],

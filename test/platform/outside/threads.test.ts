@@ -7,7 +7,7 @@ test("a thread starts and reads a file while connections hold all descriptors", 
     import { openSync } from "node:fs";
     import { reserveFileDescriptors } from "./src/platform/open-files";
     import { runOnThread } from "./src/platform/outside/threads";
-    const read = () => runOnThread({ task: "read", args: ["package.json"] });
+    const read = () => runOnThread({ task: "read", args: ["package.json", 1e6] });
     reserveFileDescriptors();
     try { for (;;) openSync("/", "r"); } catch {}
     // The first attempt can fail on a busy machine, but must not end the process.
@@ -26,7 +26,7 @@ test("calls reuse idle threads, also after an error", async () => {
     globalThis.Worker = class extends Worker {
       constructor(...args) { super(...args); started++; }
     };
-    const read = (path) => runOnThread({ task: "read", args: [path] }).catch(() => null);
+    const read = (path) => runOnThread({ task: "read", args: [path, 1e6] }).catch(() => null);
     for (let round = 0; round < 3; round++) await Promise.all(["package.json", "absent"].map(read));
     console.log(started + " threads");`;
   const { stdout } = await runProgram([process.execPath, "-e", program], { cwd: projectRoot });

@@ -33,7 +33,7 @@ describe("txn", () => {
       expect(cli.node.items.get("k")?.value).toEqual({ kind: "json", json: '{"a":1.0}' });
       expect(cli.network.keysSent).toEqual(["once"]);
       const missing = await cli.run(["txn", join(folder, "none.json")]);
-      expect(missing).toMatchObject({ code: 2, err: expect.stringContaining("cannot be read") });
+      expect(missing).toMatchObject({ code: 2, err: expect.stringContaining("does not exist") });
     } finally {
       rmSync(folder, { recursive: true });
     }

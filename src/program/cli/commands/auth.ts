@@ -1,7 +1,7 @@
 /** The `auth` command, which manages authentication and accounts. */
 import { type CommandUnknownOpts, Option } from "@commander-js/extra-typings";
 import { escapeControls, formatName } from "../../../base/control-characters";
-import { decodePasswordFile } from "../../../base/password-file";
+import { decodePasswordFile, PASSWORD_FILE_LIMIT } from "../../../base/password-file";
 import type { Account, MadeAccount, Rights } from "../../../client/index";
 import { readLifetime } from "../arguments";
 import { type Context, printResult, type Run } from "../context";
@@ -151,7 +151,7 @@ async function add(context: Context, name: string, options: AddOptions): Promise
 async function readPassword(terminal: Terminal, name: string): Promise<string> {
   const typed = await terminal.promptHidden(`Password for ${formatName(name)}: `);
   if (typed !== null) return typed;
-  const { password, problem } = decodePasswordFile(await terminal.readInput());
+  const { password, problem } = decodePasswordFile(await terminal.readInput(PASSWORD_FILE_LIMIT));
   if (problem !== null) throw new UsageError(`the password ${problem}`);
   return password;
 }

@@ -2,6 +2,7 @@
 import type { CommandUnknownOpts } from "@commander-js/extra-typings";
 import { escapeControls } from "../../../base/control-characters";
 import { type Backup, isClientError } from "../../../client/index";
+import { createLoadingCheck } from "../../../platform/memory";
 import { readPositive } from "../arguments";
 import { type Context, printResult, type Run } from "../context";
 import { withExamples } from "../examples";
@@ -143,8 +144,12 @@ async function list(context: Context, location: string, listBackups: ListBackups
 
 async function verify(context: Context, path: string, verifyBackup: VerifyBackup) {
   const progress = createProgress(context);
+  const checkMemory = createLoadingCheck((message) =>
+    context.terminal.printError(`warning: ${message}`),
+  );
   const found = await verifyBackup(path, (step, bytes, total) => {
     context.signal.throwIfAborted();
+    checkMemory();
     progress(
       () => `${step} ${formatSize(bytes)}${total === null ? "" : ` of ${formatSize(total)}`}`,
     );

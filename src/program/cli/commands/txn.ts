@@ -1,11 +1,10 @@
 /** The `txn` command. */
-import { readFile } from "node:fs/promises";
 import type { CommandUnknownOpts } from "@commander-js/extra-typings";
 import { escapeControls } from "../../../base/control-characters";
 import type { TxnAnswer } from "../../../client/index";
 import { printResult, type Run } from "../context";
 import { withExamples } from "../examples";
-import { UsageError } from "../exit-codes";
+import { REQUEST_INPUT_LIMIT, readInput } from "../input";
 import { readJson, toJson } from "../values";
 import { idempotencyKey } from "./keys";
 
@@ -17,8 +16,8 @@ export function addTxn(program: CommandUnknownOpts, run: Run): void {
     .addOption(idempotencyKey())
     .action((file, options) =>
       run(async (context) => {
-        const { client, signal, terminal } = context;
-        const bytes = file === "-" ? await terminal.readInput() : await readInputFile(file);
+        const { client, signal } = context;
+        const bytes = await readInput(context, file, REQUEST_INPUT_LIMIT);
         const result = await client.txn(readJson(bytes, "the transaction"), { ...options, signal });
         return printResult(context, result, () => formatTxnResult(result));
       }),
@@ -27,15 +26,6 @@ export function addTxn(program: CommandUnknownOpts, run: Run): void {
     "balsa txn transfer.json",
     `echo '{"if":[{"key":"a","exists":false}],"then":[{"set":"a","value":1}]}' | balsa txn`,
   ]);
-}
-
-async function readInputFile(file: string): Promise<Uint8Array> {
-  try {
-    return await readFile(file);
-  } catch (error) {
-    const reason = error instanceof Error ? error.message : String(error);
-    throw new UsageError(`${file} cannot be read: ${reason}`);
-  }
 }
 
 function formatTxnResult({ results, revision, succeeded }: TxnAnswer): string {
