@@ -46,7 +46,12 @@ const smallLimits = {
 const shortHistory = { historyBytes: 3000, historyAgeMs: 0 } as const;
 
 /** Intervals short enough to elapse in a simulation. */
-const often = { compareMs: 1000, scrubEveryMs: 1000, watchProgressMs: 1000 } as const;
+const often = {
+  compareMs: 1000,
+  leaseGraceMs: 4000,
+  scrubEveryMs: 1000,
+  watchProgressMs: 1000,
+} as const;
 
 /** A simulated history is too short for the usual blocks. */
 const smallBlocks = { watchBlockChanges: 2 } as const;

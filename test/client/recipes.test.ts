@@ -1,5 +1,6 @@
 /** Runs the manual's recipes for locks and watches unchanged. */
 import { afterAll, beforeEach, expect, test } from "bun:test";
+import { setTimeout as sleep } from "node:timers/promises";
 import { createClient } from "../../src/client";
 import { testApi } from "../api/rest/test-api";
 import { readPage } from "../support/markdown";
@@ -27,7 +28,7 @@ const AsyncFunction = (async () => {}).constructor as FunctionConstructor;
 /** Runs a recipe, and returns its log output and its definition of `wanted`. */
 function run(name: string, { wanted = "undefined", ...given }: Record<string, unknown> = {}) {
   const logged: unknown[][] = [];
-  const code = `${recipes.get(name)}\nreturn { defined: ${wanted} };`;
+  const code = `${recipes.get(name).replace(/^import .*/m, "")}\nreturn { defined: ${wanted} };`;
   const plain = new Bun.Transpiler({ loader: "ts", target: "bun" }).transformSync(
     `async function recipe() {${code}}`,
   );
@@ -51,12 +52,40 @@ test("the service discovery recipe finds running services", async () => {
 
 test("the election and lock recipes run one scheduler and one backup at a time", async () => {
   const tokens: unknown[] = [];
-  run("elect", { runJobs: (token: unknown) => tokens.push(token), setTimeout: () => {} });
+  run("elect", {
+    runJobs: (token: unknown) => tokens.push(token),
+    sleep: () => new Promise(() => {}),
+  });
   await until(() => tokens.length === 1);
   expect((await client.leaders("scheduler").next()).value).toMatchObject({ token: tokens[0] });
   const begun: { token: number }[] = [];
   await run("lock", { startBackup: (what: { token: number }) => begun.push(what) }).ended;
   expect(begun[0]?.token).toBeGreaterThan(Number(tokens[0]));
+});
+
+test("the election recipe survives a failed job, and campaigns again without sleeping on", async () => {
+  const errors = [];
+  const stop = new AbortController();
+  const elect = (name, lead, options) =>
+    client.elect(name, lead, { ...options, signal: stop.signal });
+  const { ended } = run("elect", {
+    client: { elect },
+    console: { error: (error) => errors.push(error) },
+    runJobs: () => Promise.reject(new Error("no quorum")),
+    sleep,
+  });
+  await until(() => errors.length === 1);
+  await client.leases.revoke((await client.leases.list()).items[0].lease);
+  await until(() => errors.length === 2);
+  stop.abort();
+  await expect(ended).rejects.toThrow();
+});
+
+test("the recipe for calls skips dead instances", async () => {
+  const fetch = async (url) => (url.includes("live") ? url : Promise.reject(new Error("refused")));
+  const getFromAny = (await run("call", { fetch, wanted: "getFromAny" }).ended).defined;
+  expect(await getFromAny(["dead", "live", "dead"], "/a")).toBe("http://live/a");
+  await expect(getFromAny(["dead"], "/a")).rejects.toThrow("no instance responds");
 });
 
 test("the fencing recipe lets only the lock holder write the report", async () => {

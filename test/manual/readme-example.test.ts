@@ -19,5 +19,6 @@ test("the README example writes under a lock, and sees an instance come and go",
   await until(() => logged.length === 2);
   await (await register.mock.results[0].value).end();
   expect(await running).toBe(stop);
-  expect(logged).toEqual([{ newCheckout: true }, "set services/web/1", "delete services/web/1"]);
+  const [key] = register.mock.calls[0];
+  expect(logged).toEqual([{ newCheckout: true }, `set ${key}`, `delete ${key}`]);
 });

@@ -11,6 +11,7 @@ import type { Comparison } from "../health/state-comparison";
 import { getReachability, type PeerReachability, quorumAmong } from "../members/peer-reachability";
 import type { NodeSettings } from "../node-options";
 import type { NodeParts } from "../node-parts";
+import type { GraceStatus } from "../retention/lease-grace";
 import { listBudgets } from "./budgets";
 
 export interface Diagnostics {
@@ -65,6 +66,8 @@ export interface Diagnostics {
   /** Whether authentication is enabled. */
   readonly needsAccounts: boolean;
   readonly store: { readonly keys: number; readonly leases: number; readonly revision: Revision };
+  /** Null unless overdue leases are being spared after an outage. */
+  readonly leaseGrace: GraceStatus | null;
   /** Why scheduled backups are missing or at risk. */
   readonly backupProblems: readonly string[];
   /** Flags that are risky, or differ from those of other members. */
@@ -126,6 +129,7 @@ export function collectDiagnostics(
     recoveryAdvice: parts.rivalCheck.recoveryAdvice(),
     needsAccounts: projection.access.isEnabled,
     store: { keys: projection.size, leases: projection.leases.size, revision: projection.revision },
+    leaseGrace: parts.grace.status,
     backupProblems: parts.backupMonitor.problems(),
     leaderPriorities: parts.view.leaderPriorities,
     flagProblems: parts.flagCheck.problems(),

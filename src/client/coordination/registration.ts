@@ -74,7 +74,8 @@ export class Registration {
    * Updates the value of the key. Has no effect after `end`.
    *
    * @example
-   * const registration = await client.register("services/web/1", { healthy: true });
+   * const key = `services/web/${crypto.randomUUID()}`;
+   * const registration = await client.register(key, { healthy: true });
    * await registration.set({ healthy: false });
    * await registration.end();
    */
@@ -90,8 +91,9 @@ export class Registration {
    * Deletes the key. If the call fails, the key is deleted when its lease expires.
    *
    * @example
-   * const registration = await client.register("services/web/1", { healthy: true });
-   * await registration.end(); // Deletes services/web/1.
+   * const key = `services/web/${crypto.randomUUID()}`;
+   * const registration = await client.register(key, { healthy: true });
+   * await registration.end(); // Deletes the key.
    */
   async end(options: CallOptions = {}): Promise<void> {
     this.parts.calls.checkOptions("registration.end", options);

@@ -4,11 +4,13 @@ import type { HistorySettings } from "../../actors/retention/history-compactor";
 import type { SnapshotSettings } from "../../actors/snapshots/snapshotter.actor";
 import { describeBadDuration, parseDurationMs } from "../../base/durations";
 import type { RaftTiming } from "../../machines/raft/types";
+import { GRACE_MS_MAX } from "../../model/limits";
 import { REQUEST_LIMIT_CEILINGS, type RequestLimits } from "../../model/request-limits";
 import { badFlag, type Flag, flag, optional } from "./flags";
 
 export interface TuningConfig {
   readonly timing: RaftTiming;
+  readonly leaseGraceMs: number;
   readonly snapshots: SnapshotSettings;
   readonly history: HistorySettings;
   /** null derives the quota from the memory limit. */
@@ -36,6 +38,13 @@ export const TUNING_FLAGS: readonly Flag[] = [
     "heartbeat-interval",
     "100ms",
     "time between heartbeats; at most a third of the election timeout",
+  ),
+  flag(
+    "lease-grace",
+    "15s",
+    "after an outage, keep leases until no holder has come back for this long",
+    "The range is `0s`, which turns the [grace](../learn/concepts.md#leases-after-an-outage) off, " +
+      "to `120s`. With `balsa dev`, the default is `0s`.",
   ),
   flag(
     "snapshot-interval",
@@ -89,6 +98,7 @@ const valueOrDefault = (given: FlagValues, name: string): string =>
 /** Parses the tuning flags. Throws `bad_flag`. */
 export const readTuning = (given: FlagValues): TuningConfig => ({
   timing: readTiming(given),
+  leaseGraceMs: readLeaseGrace(given),
   snapshots: readSnapshots(given),
   history: readHistory(given),
   quotaBytes: optional(given, "quota-bytes", readSize),
@@ -127,6 +137,15 @@ function readTiming(given: FlagValues): RaftTiming {
     );
   }
   return { electionTimeoutMs, heartbeatIntervalMs };
+}
+
+function readLeaseGrace(given: FlagValues): number {
+  if (given.get("lease-grace") === "0") return 0;
+  const graceMs = readDuration(given, "lease-grace");
+  if (graceMs > GRACE_MS_MAX) {
+    throw badFlag(`--lease-grace must be from 0s to ${GRACE_MS_MAX / 1000}s`);
+  }
+  return graceMs;
 }
 
 function readSnapshots(given: FlagValues): SnapshotSettings {

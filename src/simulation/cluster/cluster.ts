@@ -103,7 +103,7 @@ export class SimulatedCluster {
         ids.map((id) => ({ id, peerAddress: initialAddress(id), diskId: null })),
       ),
       timing: simulatedTiming,
-      limits: defaultLimits,
+      limits: { ...defaultLimits, leaseGraceMs: 0 },
       storeLimits: tinyStore,
       compaction: simulatedSnapshotSettings,
       history: defaultHistory,

@@ -12,7 +12,8 @@
  * 3. Renew. `actors/writes/renewal-rights.ts` authorizes renewals, and `renewals.ts` batches them.
  *    The entry sets each deadline to its time plus the TTL, even if the deadline has passed.
  * 4. Expire. `actors/retention/expiry.ts` polls `takeDue`, and the leader proposes a revocation of
- *    the overdue leases. Applying it spares a lease that an earlier entry has renewed meanwhile.
+ *    the overdue leases. Applying it skips a lease that an earlier entry has renewed meanwhile.
+ *    After an outage, `lease-grace.ts` delays that proposal.
  * 5. Revoke. After an expiry or a client's request, `lease-commands.ts` deletes the keys at one
  *    revision, and then the lease.
  *
@@ -20,6 +21,7 @@
  * (`actors/raft/cluster-time.ts`).
  */
 
+import type { Sliced } from "../../base/sliced";
 import type { ByteReader } from "../../codec/byte-reader";
 import type { ByteWriter } from "../../codec/byte-writer";
 import type { Owner } from "../../model/account";
@@ -68,6 +70,8 @@ export class LeaseTable {
    */
   readonly #byTick = new Map<number, LeaseId[]>();
   #scheduledCount = 0;
+  /** How often all checks were scheduled again. */
+  #rebuilds = 0;
 
   /** The number of scheduled expiry checks, including those of leases that are gone. */
   get scheduledCount(): number {
@@ -113,6 +117,7 @@ export class LeaseTable {
     this.#sortedIds.delete(id);
     // The check of a revoked lease stays scheduled, possibly for years, and no quota counts it.
     if (this.#scheduledCount <= STALE_CHECKS_MIN + 4 * this.size) return;
+    this.#rebuilds++;
     this.#byTick.clear();
     this.#scheduledCount = 0;
     for (const lease of this.#leases.values()) this.#schedule(lease.id, lease.deadlineMs);
@@ -145,17 +150,24 @@ export class LeaseTable {
   }
 
   /**
-   * Returns the expired leases. Each is reported again while it exists: after `RETRY_MS` if the
+   * Returns the overdue leases. Each is reported again while it exists: after `RETRY_MS` if the
    * caller is revoking it, and otherwise on the next tick, because the caller may be the leader by
-   * then.
+   * then. The work must run to its end, or some leases are never checked again.
    */
-  takeDue(nowMs: number, { isEnding }: { readonly isEnding: boolean }): readonly LeaseId[] {
+  *takeDue(
+    nowMs: number,
+    { isEnding }: { readonly isEnding: boolean },
+  ): Sliced<readonly LeaseId[]> {
+    const rebuilds = this.#rebuilds;
     const due: LeaseId[] = [];
     for (const [tick, ids] of this.#byTick) {
       if (tick * TICK_MS > nowMs) continue;
       this.#byTick.delete(tick);
       this.#scheduledCount -= ids.length;
       for (const id of ids) {
+        yield 1;
+        // A rebuild between two slices has already scheduled the remaining leases.
+        if (this.#rebuilds !== rebuilds) return due;
         const lease = this.#leases.get(id);
         if (lease === undefined) continue;
         const isDue = lease.deadlineMs <= nowMs;

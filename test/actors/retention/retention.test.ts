@@ -3,9 +3,11 @@ import { describe, expect, test } from "bun:test";
 import { defaultLimits } from "../../../src/actors/limits";
 import { Expiry } from "../../../src/actors/retention/expiry";
 import { HistoryCompactor } from "../../../src/actors/retention/history-compactor";
+import { LeaseGrace } from "../../../src/actors/retention/lease-grace";
 import { ResultEvictor } from "../../../src/actors/retention/result-evictor";
 import { noLeader } from "../../../src/model/errors";
 import { HISTORY_LEVEL, RESULT_EVICTION_LEVEL } from "../../../src/model/levels";
+import { LeaseTable } from "../../../src/store/kv/leases";
 import { FakeClock } from "../../support/fake-clock";
 
 /** Starts a module on a leader, and records its proposals. */
@@ -133,8 +135,9 @@ describe("keys with a TTL", () => {
   /** Each key is its own deadline. One entry deletes one key. */
   function expiring(...deadlinesMs: number[]) {
     const world = leading(Expiry, {
+      grace: new LeaseGrace({ limits: { leaseGraceMs: 0 } }),
       projection: {
-        leases: { takeDue: () => [] },
+        leases: new LeaseTable(),
         findDueKeys: (nowMs: number) => deadlinesMs.slice(0, 1).filter((atMs) => atMs <= nowMs),
         get earliestDeadlineMs() {
           return deadlinesMs[0] ?? Infinity;

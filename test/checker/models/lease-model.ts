@@ -32,9 +32,9 @@ export class LeaseModel {
   get size(): number {
     return this.#leases.size;
   }
-  /** The latest expiry in cluster time, or 0 if there are no leases. */
-  get lastEndMs(): number {
-    return Math.max(0, ...[...this.#leases.values()].map(({ endsAtMs }) => endsAtMs));
+  /** The deadline of each lease, in cluster time. */
+  get deadlinesMs(): ReadonlyMap<LeaseId, number> {
+    return new Map([...this.#leases].map(([id, { endsAtMs }]) => [id, endsAtMs]));
   }
 
   has(id: LeaseId): boolean {

@@ -102,11 +102,11 @@ export const leaseMutants: readonly Mutant[] = [
         const { raft } = inspect(actor);
         const takeDue = leases.takeDue.bind(leases);
         const leading = { term: 0, sinceMs: 0 };
-        leases.takeDue = (nowMs, how) => {
+        leases.takeDue = function* (nowMs, how) {
           const { term } = raft.roleStatus;
           if (term !== leading.term) Object.assign(leading, { term, sinceMs: nowMs });
           countCall();
-          return takeDue(nowMs, how).filter(
+          return (yield* takeDue(nowMs, how)).filter(
             (id) => nowMs - leading.sinceMs >= (leases.get(id)?.ttlMs ?? 0),
           );
         };

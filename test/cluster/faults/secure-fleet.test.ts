@@ -43,13 +43,14 @@ test.each(Object.entries(FLEETS))(
       isFullSize ? undefined : 0,
     );
     lab.record(`${INSTANCES} instances, ${api}, at rest`, "balsa", 0, { instanceKiB });
-    // Times and lost leases depend on the machine, so they are only reported.
+    // Times depend on the machine, so they are only reported.
     for (const [event, recovery] of Object.entries(recoveries)) {
       lab.record(`${INSTANCES} instances, ${api}, ${event}`, "balsa", 0, recovery);
     }
     for (const [event, { instanceConnections }] of Object.entries(recoveries)) {
       expect(instanceConnections, event).toBeLessThanOrEqual(INSTANCE_CONNECTIONS_MAX);
     }
+    expect(recoveries["full restart"].leasesLost).toBe(0);
     expect(recoveries["full restart"].instanceConnections).toBeGreaterThanOrEqual(1);
   },
   6 * WAIT_MS,

@@ -1,5 +1,6 @@
 /** Compares the store's paged collections with arrays, at sizes that span several pages. */
 import { expect, test } from "bun:test";
+import { runSlice, runToEnd } from "../../../src/base/sliced";
 import { EventQueue } from "../../../src/store/kv/event-queue";
 import { LeaseTable } from "../../../src/store/kv/leases";
 import { SortedLeaseIds } from "../../../src/store/kv/sorted-lease-ids";
@@ -59,7 +60,8 @@ test("a lease is reported on the first tick at its deadline, and again until it 
     leases.set({ id, deadlineMs });
   leases.set({ id: 3, deadlineMs: 750 });
   leases.delete(4);
-  const due = (nowMs: number, isEnding: boolean) => leases.takeDue(nowMs, { isEnding }).toSorted();
+  const due = (nowMs: number, isEnding: boolean) =>
+    runToEnd(leases.takeDue(nowMs, { isEnding })).toSorted();
   expect([due(249, true), due(250, true), due(499, true)]).toEqual([[], [0, 1], []]);
   expect([due(500, false), due(750, true), due(1249, true)]).toEqual([[2], [2, 3], []]);
   leases.delete(0);
@@ -76,5 +78,16 @@ test("revoked leases leave a bounded number of expiry checks, and the others sti
     leases.delete(id);
   }
   expect(leases.scheduledCount).toBeLessThan(1100);
-  expect(leases.takeDue(500, { isEnding: true })).toEqual([1]);
+  expect(runToEnd(leases.takeDue(500, { isEnding: true }))).toEqual([1]);
+});
+
+test("each lease keeps one check if the checks are rebuilt between two slices", () => {
+  const leases = new LeaseTable();
+  for (let id = 1; id <= 3; id++) leases.set({ id, deadlineMs: 500 });
+  for (let id = 4; id < 2000; id++) leases.set({ id, deadlineMs: 9000 });
+  const check = leases.takeDue(500, { isEnding: true });
+  expect(runSlice(check, 2).done).toBe(false);
+  for (let id = 4; id < 2000; id++) leases.delete(id);
+  runToEnd(check);
+  expect(runToEnd(leases.takeDue(2000, { isEnding: true }))).toEqual([1, 2, 3]);
 });

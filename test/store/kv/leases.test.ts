@@ -1,4 +1,5 @@
 import { describe, expect, test } from "bun:test";
+import { runToEnd } from "../../../src/base/sliced";
 import { textToKey } from "../../../src/model/key";
 import { KvProjection } from "../../../src/store/kv/kv-projection";
 import { loadSnapshot } from "../../../src/store/snapshots/snapshot-loader";
@@ -104,7 +105,7 @@ describe("a lease", () => {
 
   test("expires only when its TTL has passed since the last renewal", () => {
     const { kv, log } = leasing();
-    const due = (atMs) => kv.leases.takeDue(atMs, { isEnding: true });
+    const due = (atMs) => runToEnd(kv.leases.takeDue(atMs, { isEnding: true }));
     const { lease } = log.command(grantOf(5000));
     const startMs = log.timeMs;
     log.timeMs += 4000;
@@ -125,8 +126,8 @@ describe("a lease", () => {
     const { kv, log } = leasing();
     const { lease } = log.command(grantOf(5000));
     log.timeMs += 5000;
-    expect(kv.leases.takeDue(log.timeMs, { isEnding: false })).toEqual([lease]);
-    expect(kv.leases.takeDue(log.timeMs + 500, { isEnding: true })).toEqual([lease]);
+    expect(runToEnd(kv.leases.takeDue(log.timeMs, { isEnding: false }))).toEqual([lease]);
+    expect(runToEnd(kv.leases.takeDue(log.timeMs + 500, { isEnding: true }))).toEqual([lease]);
   });
 
   test("gets the requested ID or the next free one", () => {
