@@ -1,4 +1,4 @@
-/** Uses etcd's API like its Go client: one connection, and streams for renewals and watches. */
+/** Uses etcd's API on one connection, with streams for renewals and watches. */
 import { randomInt } from "node:crypto";
 import { encode, GrpcChannel, readInteger } from "./grpc-channel";
 import { type Gap, type Instance, REOPEN_MS_MAX, TTL_MS, type Watched } from "./instance";

@@ -16,6 +16,7 @@ export const leaseGraceMutants: readonly Mutant[] = [
     bug: "After an outage, leases expire before their holders can get through.",
     source: "ours: release 0.9.0",
     caughtBy: [LEASE_KEPT],
+    firstSeed: 35,
     patches: alwaysFalse("isCovered"),
   },
   {
@@ -23,6 +24,7 @@ export const leaseGraceMutants: readonly Mutant[] = [
     bug: "The grace continues although no further holder comes back.",
     source: "ours: a dead instance must leave service discovery",
     caughtBy: [LEASES_EXPIRE],
+    firstSeed: 35,
     patches: alwaysFalse("hasEnded"),
   },
   {
@@ -30,6 +32,7 @@ export const leaseGraceMutants: readonly Mutant[] = [
     bug: "The lock of a dead holder is kept during the grace.",
     source: "ours: a lock's holder stops by its own clock",
     caughtBy: [LEASES_EXPIRE],
+    firstSeed: 35,
     patches: alwaysFalse("mayHoldLock"),
   },
 ];

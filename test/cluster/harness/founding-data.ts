@@ -4,9 +4,18 @@ import { closeSync, openSync, writeSync } from "node:fs";
 import { join } from "node:path";
 import { encodeCommand } from "../../../src/codec/commands";
 import { encodeEntry } from "../../../src/codec/entries";
+import type { Command } from "../../../src/model/command";
 import { textToKey } from "../../../src/model/key";
-import { setTxn } from "../../../src/model/single-key";
-import { clusterId, initialConfiguration, logIndex, term } from "../../../src/model/types";
+import { HISTORY_LEVEL } from "../../../src/model/levels";
+import { ALWAYS, setTxn } from "../../../src/model/single-key";
+import {
+  clusterId,
+  initialConfiguration,
+  leaseId,
+  logIndex,
+  NO_LEASE,
+  term,
+} from "../../../src/model/types";
 import { KvProjection } from "../../../src/store/kv/kv-projection";
 import { encodeSnapshot } from "../../../src/store/snapshots/snapshot-format";
 import { bulkKey } from "./bulk";
@@ -22,10 +31,17 @@ export interface FoundingData {
   readonly valueBytes: number;
   /** Defaults to the keys of `writeBulk`. */
   readonly keyOf?: (at: number) => string;
+  /** Gives each key a lease of its own. */
+  readonly leaseTtlMs?: number;
 }
 
-function stateOf({ keyOf = bulkKey, keys, valueBytes }: FoundingData): KvProjection {
+function stateOf({ keyOf = bulkKey, keys, leaseTtlMs, valueBytes }: FoundingData): KvProjection {
   const projection = new KvProjection();
+  const apply = (command: Command) => {
+    const place = { index: logIndex(projection.appliedIndex + 1), term: term(1), timeMs: TIME_MS };
+    projection.apply(encodeEntry({ kind: "command", command: encodeCommand(command) }, place));
+  };
+  if (leaseTtlMs) apply({ op: "raiseLevel", idempotencyKey: null, level: HISTORY_LEVEL });
   let pool = new Uint8Array(0);
   for (let at = 0, from = POOL_BYTES; at < keys; at++, from += valueBytes) {
     if (from + valueBytes > pool.length) {
@@ -35,9 +51,9 @@ function stateOf({ keyOf = bulkKey, keys, valueBytes }: FoundingData): KvProject
     const bytes = pool.slice(from, from + valueBytes);
     const value = { kind: "bytes", bytes } as const;
     const key = textToKey(keyOf(at));
-    const command = encodeCommand({ op: "txn", idempotencyKey: null, ...setTxn(key, value) });
-    const place = { index: logIndex(at + 1), term: term(1), timeMs: TIME_MS };
-    projection.apply(encodeEntry({ kind: "command", command }, place));
+    const lease = leaseTtlMs ? leaseId(at + 1) : NO_LEASE;
+    if (leaseTtlMs) apply({ op: "grant", idempotencyKey: null, lease, ttlMs: leaseTtlMs });
+    apply({ op: "txn", idempotencyKey: null, ...setTxn(key, value, ALWAYS, lease) });
   }
   return projection;
 }

@@ -29,7 +29,7 @@ declare const client: import("@balsa/client").Client;
 declare const createClient: typeof import("@balsa/client").createClient;
 declare const sim: import("balsa/simulation").Simulation;
 declare function makeReport(signal: AbortSignal): Promise<string>;
-declare function runJobs(token: number): Promise<void>;
+declare function runJobs(token: number, signal: AbortSignal): Promise<void>;
 declare function sendMail(to: string, options: { signal: AbortSignal }): Promise<void>;
 declare function startBackup(options: { token: number; signal: AbortSignal }): Promise<void>;
 `;
