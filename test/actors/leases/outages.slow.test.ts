@@ -1,5 +1,6 @@
 /** What expires when, after failovers and outages of a simulated cluster with real clients. */
 import { describe, expect, test } from "bun:test";
+import { once } from "node:events";
 import { inspect } from "../../support/inspect";
 import { HOLDERS, OutageStage } from "./outage-stage";
 
@@ -240,5 +241,21 @@ describe("a worker that has lost its lease in an outage", () => {
     firstRun.resolve();
     await stage.pass(3000);
     expect(attempts).toEqual([1, 2]);
+  });
+
+  test("does not wait for a handler that hangs since an earlier outage", async () => {
+    using stage = new OutageStage();
+    const queue = stage.addClient().client.queue("jobs");
+    let runs = 0;
+    const handler = (_job, signal) =>
+      ++runs === 1 ? new Promise(() => {}) : once(signal, "abort");
+    await stage.settle(queue.work(handler, { backoffMs: 0, concurrency: 3, maxAttempts: 9 }));
+    await stage.settle(queue.add("job"));
+    await stage.until(() => runs === 1);
+    await stage.restart(20_000);
+    await stage.until(() => runs === 2);
+    await stage.restart(20_000);
+    await stage.pass(3000);
+    expect(stage.state.leases.size).toBe(1);
   });
 });
