@@ -63,7 +63,7 @@ test("the election and lock recipes run one scheduler and one backup at a time",
   expect(begun[0]?.token).toBeGreaterThan(Number(tokens[0]));
 });
 
-test("the election recipe survives a failed job, and campaigns again without sleeping on", async () => {
+test("the election recipe survives a failed job, and campaigns again at once", async () => {
   const errors = [];
   const stop = new AbortController();
   const elect = (name, lead, options) =>

@@ -43,8 +43,8 @@ export const TUNING_FLAGS: readonly Flag[] = [
     "lease-grace",
     "15s",
     "after an outage, keep leases until no holder has come back for this long",
-    "The range is `0s`, which turns the [grace](../learn/concepts.md#leases-after-an-outage) off, " +
-      "to `120s`. With `balsa dev`, the default is `0s`.",
+    "The range is `0s`, which turns the [grace](../learn/concepts.md#leases-after-an-outage) " +
+      "off, to `120s`. With `balsa dev`, the default is `0s`.",
   ),
   flag(
     "snapshot-interval",

@@ -12,7 +12,7 @@ export class OutageStage {
   holders = [];
   lostCount = 0;
   graceLog = [];
-  /** The dead client's keys, and when each disappeared, in seconds since the first `awaitLeader`. */
+  /** The dead client's keys, and when each vanished, in seconds since the first `awaitLeader`. */
   deadKeys = { registration: "dead", ttl: "ttl" };
   goneAt = {};
   #sinceMs = null;

@@ -56,7 +56,7 @@ async function freezeAll(stage) {
 /** Seconds from the first leader until something with a TTL of 10 s is gone, without a grace. */
 const ON_TIME = [7, 12];
 
-/** `dead` is the range for the dead registration and worker, and `lock` for the lock and the TTL. */
+/** `dead` is the range for the dead registration and worker, and `lock` for the lock and TTL. */
 const SITUATIONS = {
   "the leader is killed": { play: failover("kill") },
   "the leader loses power": { play: failover("losePower") },
