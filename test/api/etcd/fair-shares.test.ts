@@ -1,5 +1,6 @@
 /** The etcd port uses the same budgets as the REST API. Here, each connection is a caller. */
 import { expect, test } from "bun:test";
+import { gzipSync } from "node:zlib";
 import { STALL_MS } from "../../../src/actors/requests/budget";
 import { Gateway } from "../../../src/api/etcd/gateway";
 import { encode } from "../../../src/api/etcd/protocol/binary";
@@ -56,6 +57,25 @@ test("a large message is sent only once it has memory, which a stalled one gives
     STATUS.RESOURCE_EXHAUSTED,
   ]);
   expect(holders("large_requests")).toEqual(["b"]);
+});
+
+test("a gzipped upload gets the memory to expand before the next upload starts", async () => {
+  const { beginPut, connect, holders, node } = shared({ largeBytesMax: 100_000 });
+  const sent = framed(gzipSync(put(100_000), { level: 0 }), true);
+  const client = connect("a");
+  client.open(1, "KV/Put", { "grpc-encoding": "gzip" });
+  client.send(FRAME.DATA, 0, 1, sent.subarray(0, FRAME_BYTES_MAX));
+  await until(() => holders("large_requests").length === 1);
+  const thaw = node.freeze();
+  const next = beginPut("a");
+  expect(await next.frameNames()).not.toContain("WINDOW_UPDATE 1");
+  for (let at = FRAME_BYTES_MAX; at < sent.length; at += FRAME_BYTES_MAX) {
+    client.send(FRAME.DATA, 0, 1, sent.subarray(at, at + FRAME_BYTES_MAX));
+  }
+  client.send(FRAME.DATA, FLAG.END_STREAM, 1);
+  await new Promise(setImmediate);
+  thaw();
+  expect(await statusOf(client)).toBe(STATUS.OK);
 });
 
 test("a large put of an account that may not write takes nothing", async () => {

@@ -62,7 +62,7 @@ test.each([
   expect([received, budget.used]).toEqual([[{ bytes: 1_000_000, held: LARGE.length }], 0]);
 });
 
-test("a message that is large even when compressed reserves once, before it is sent", async () => {
+test("a large upload holds only its compressed size until it is complete", async () => {
   const { budget, client, grant, received } = connect();
   const sent = framed(gzipSync(put(100_000), { level: 0 }), true);
   client.open(1, "KV/Put", GZIP);
@@ -70,9 +70,11 @@ test("a message that is large even when compressed reserves once, before it is s
     client.send(FRAME.DATA, 0, 1, sent.subarray(at, at + FRAME_BYTES_MAX));
     if (at > 0) continue;
     await grant();
-    expect(budget.used).toBe(MESSAGE_BYTES_MAX);
+    expect(budget.used).toBe(sent.length - 5);
   }
   client.send(FRAME.DATA, FLAG.END_STREAM, 1);
+  expect(received).toBeEmpty();
+  await grant();
   expect(received).toEqual([{ bytes: 100_000, held: put(100_000).length }]);
 });
 

@@ -12,7 +12,7 @@ function admitting(isOpen: boolean, delayMs = 0) {
   let nowMs = 0;
   const clock = Object.create(bunClock, { nowMs: { value: () => nowMs } });
   const steps: string[] = [];
-  const admit = (bytes, waitMs, _holder, done) => {
+  const admit = (bytes, waitMs, _holder, _isGrowing, done) => {
     steps.push(`${bytes} bytes within ${waitMs} ms`);
     nowMs += delayMs;
     done(() => steps.push("released"));
