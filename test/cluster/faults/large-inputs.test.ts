@@ -42,8 +42,9 @@ describe.skipIf(!canLimitMemory)("with 256 MiB of memory", () => {
   }
 
   test.each([
-    ["balsa import huge", "huge is larger than 256 MiB"],
-    ["cat huge | balsa import", "standard input is larger than 128 MiB"],
+    ["balsa import huge", "the limit for an import with 256 MiB"],
+    ["truncate -s 250M huge; balsa import huge", "huge is larger than"],
+    ["cat huge | balsa import", "the limit for a piped import with 256 MiB"],
     ["balsa txn huge", "huge is larger than 64 MiB"],
     ["cat huge | balsa txn /dev/stdin", "/dev/stdin is larger than 64 MiB"],
     ["balsa set k - < huge", "standard input is larger than 64 MiB"],
