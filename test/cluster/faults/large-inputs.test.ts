@@ -36,7 +36,12 @@ describe.skipIf(!canLimitMemory)("with 256 MiB of memory", () => {
     const cwd = mkdtempSync(join(folder, "run-"));
     writeFileSync(join(cwd, "huge"), "");
     truncateSync(join(cwd, "huge"), 3072 * MiB);
-    const env = { ...cleanEnvironment(), BALSA_ENDPOINTS: `127.0.0.1:${freePort()}` };
+    // With `NODE_ENV=test`, the runtime skips `.env.local`.
+    const env = {
+      ...cleanEnvironment(),
+      NODE_ENV: "development",
+      BALSA_ENDPOINTS: `127.0.0.1:${freePort()}`,
+    };
     const script = `balsa() { "$0" "$@"; }; ${command}`;
     return runProgram([...group.wrapper, "sh", "-c", script, EXECUTABLE], { cwd, env });
   }
