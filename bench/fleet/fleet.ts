@@ -61,7 +61,7 @@ const CONFIG_KEYS = 20;
 const POLL_MS = 100;
 
 /** Node 20 cannot run TypeScript. Returns the path of the bundle. */
-async function bundleForNode(entry: string, cleanup: DisposableStack): Promise<string> {
+export async function bundleForNode(entry: string, cleanup: DisposableStack): Promise<string> {
   const outdir = mkdtempSync(join(tmpdir(), "balsa-fleet-"));
   cleanup.defer(() => rmSync(outdir, { recursive: true }));
   await Bun.build({ entrypoints: [entry], naming: "bundle.mjs", outdir, target: "node" });

@@ -3,10 +3,11 @@
  * counted as they arrive, because pipes and devices have no size.
  */
 import { closeSync, openSync, readSync } from "node:fs";
+import { PEM_BYTES_MAX } from "./certificates";
 import { formatBytes } from "./wording";
 
-/** For `.env`, PEM and password files. A bundle of all public CAs has about 200 KiB. */
-export const SETTINGS_BYTES_MAX = 16 * 1024 * 1024;
+/** For `.env`, PEM and password files, of which PEM files are the largest. */
+export const SETTINGS_BYTES_MAX = PEM_BYTES_MAX;
 
 export interface InputLimit {
   readonly bytesMax: number;

@@ -31,6 +31,15 @@ describe("a lease", () => {
     expect(network.backend.node.items.size).toBe(0);
   });
 
+  test("ends without an error if the response to its revocation is lost", async () => {
+    const { client, network } = await begin();
+    const registration = await network.settle(client.register("a", "up"));
+    network.script(A, "answer lost");
+    await network.settle(registration.end());
+    expect(network.requests.filter((request) => request.includes("DELETE"))).toHaveLength(2);
+    expect(network.backend.node.items.size).toBe(0);
+  });
+
   test("is reported lost shortly before it expires if no node responds", async () => {
     const { lease, network, passes } = await begin();
     await passes(2_900);

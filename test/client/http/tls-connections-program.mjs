@@ -86,6 +86,17 @@ const checks = {
     await mirror.close();
     return { newConnections: links.length - before };
   },
+  async lastLease() {
+    const { client, links } = await behindRelays(1, undefined, { tryTimeoutMs: 30_000 });
+    const lease = await client.lease({ ttlMs: 120_000 });
+    const [{ socket }] = links.slice(-1);
+    await client.lock("last-lease", drop, { ttlMs: 120_000 });
+    await sleep(LONG_IDLE_MS);
+    const isKeptBefore = !socket.readableEnded;
+    await lease.end();
+    for (let ms = 0; ms < 30_000 && !socket.readableEnded; ms += 100) await sleep(100);
+    return { isKeptBefore, isKeptAfter: !socket.readableEnded };
+  },
   async renewalAfterClose() {
     const { deadAttempts, lease, leases } = await afterIdleTime((socket) => socket.destroy());
     await leases.renew(lease);

@@ -24,6 +24,7 @@ async function runOn(runtime: string, bundle: string) {
     stuckHandshakes: "up",
     endedAttempt: { connections: 1 },
     renewalBesideWatch: { newConnections: 0 },
+    lastLease: { isKeptBefore: true, isKeptAfter: false },
     renewalAfterClose: 0,
     renewalAfterDrop: 1,
     onlyAttemptAfterDrop: 0,

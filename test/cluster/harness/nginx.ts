@@ -6,16 +6,20 @@ import { EVENT_MS_MAX } from "../../support/timeouts";
 import { eventually } from "./deadline";
 import { freePort } from "./ports";
 
+/** The directives that keep all temporary files in the folder of this nginx. */
+export const TEMPORARY_PATHS = ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"]
+  .map((name) => `${name}_temp_path ${name};`)
+  .join(" ");
+
 export async function startNginx(upstream: string, directives: string) {
   const folder = mkdtempSync(join(tmpdir(), "balsa-nginx-"));
   const address = `127.0.0.1:${freePort()}`;
-  const paths = ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"];
   writeFileSync(
     join(folder, "nginx.conf"),
     `daemon off; master_process off; pid nginx.pid; events {}
     http {
       access_log access.log;
-      ${paths.map((name) => `${name}_temp_path ${name};`).join(" ")}
+      ${TEMPORARY_PATHS}
       server { listen ${address}; location / { proxy_pass http://${upstream}; ${directives} } }
     }`,
   );
