@@ -8,7 +8,7 @@ import {
   type Term,
 } from "../../model/types";
 import { defaultStoreLimits, type StoreLimits } from "../limits";
-import { type AppendOptions, type LogStore, NoSpaceError } from "../ports";
+import { type AppendOptions, type LogStore, NoSpaceError, type TermDurability } from "../ports";
 
 interface Batch {
   readonly entries: readonly LogEntry[];
@@ -88,6 +88,9 @@ export class BufferingLog implements LogStore {
   }
   persistHardState(hardState: HardState, done: () => void): void {
     this.#log.persistHardState(hardState, done);
+  }
+  termDurability(term: Term): TermDurability {
+    return this.#log.termDurability(term);
   }
   rewriteDurableMark(): void {
     this.#log.rewriteDurableMark();

@@ -50,7 +50,9 @@ function compacting({ entries = 10, isDurable = true, snapshotEntries = 1000 } =
     bytesWritten: 0,
     lastIndex: logIndex(10),
     durableIndex: logIndex(100),
+    termDurability: (_term: number) => "durable",
   };
+  const raft = { currentTerm: 3 };
   const compaction = new Snapshotter({
     clock,
     limits: defaultLimits,
@@ -62,12 +64,13 @@ function compacting({ entries = 10, isDurable = true, snapshotEntries = 1000 } =
     phase: { rank: 0, of: 1 },
     recoveredLogBytes: 0,
     watch: null,
+    currentTerm: () => raft.currentTerm,
     configurationAt: () => about.configuration,
     onPublished: ({ lastIndex }, baseIndex) => events.push(`log: ${baseIndex} of ${lastIndex}`),
   });
   compaction.start();
   compaction.onApplied();
-  return { clock, compaction, log, projection, events };
+  return { clock, compaction, log, projection, raft, events };
 }
 
 describe("the snapshotter", () => {
@@ -99,6 +102,21 @@ describe("the snapshotter", () => {
     compaction.request((end) => events.push(`asker: ${"code" in end && end.code}`));
     clock.advance(25);
     expect(events.slice(3)).toEqual(["snapshot 1: abandoned", "asker: out_of_space"]);
+  });
+
+  test.each([
+    ["durable", "snapshot 1: published"],
+    ["noSpace", "snapshot 1: abandoned"],
+  ])("waits for the term that committed its entries, but no later one (%s)", (result, event) => {
+    const { clock, compaction, events, log, raft } = compacting();
+    raft.currentTerm = 4;
+    log.termDurability = (term) => (term < 3 ? "durable" : "pending");
+    compaction.request(() => {});
+    clock.advance(100);
+    expect(events).toHaveLength(3);
+    log.termDurability = (term) => (term === 3 ? result : "pending");
+    clock.advance(25);
+    expect(events[3]).toBe(event);
   });
 
   test("fails all pending requests when the node stops", () => {

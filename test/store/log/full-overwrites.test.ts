@@ -95,6 +95,28 @@ describe("a full disk on which overwrites and syncs fail", () => {
     expect(Number(rig.open().recovered.hardState.votedFor)).toBe(2);
   });
 
+  test.each(["write", "sync"])("reports a term whose %s fails, but not a failed mark", (kind) => {
+    const rig = new StoreRig();
+    const opened = rig.open();
+    const { store } = opened;
+    store.persistHardState({ term: 5, votedFor: null }, () => {});
+    expect(store.termDurability(5)).toBe("pending");
+    rig.append(opened, 1);
+    rig.clock.run();
+    fullFor(rig, [kind]);
+    store.rewriteDurableMark();
+    rig.clock.run();
+    expect(store.termDurability(5)).toBe("durable");
+    store.persistHardState({ term: 6, votedFor: null }, () => {});
+    rig.clock.run();
+    expect([store.termDurability(5), store.termDurability(6)]).toEqual(["durable", "noSpace"]);
+    rig.disk.onOperation = () => null;
+    store.rewriteDurableMark();
+    expect(store.termDurability(6)).toBe("pending");
+    rig.clock.run();
+    expect(store.termDurability(6)).toBe("durable");
+  });
+
   test("does not prevent closing or reopening the store", () => {
     const rig = new StoreRig();
     const opened = rig.open();
