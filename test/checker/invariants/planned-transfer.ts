@@ -1,4 +1,5 @@
 import { raftKinds } from "../../../src/codec/messages";
+import { isParticipating, isVoter } from "../../../src/machines/raft/context";
 import type { Term } from "../../../src/model/types";
 import { PLANNED_TRANSFER } from "../check-names";
 import { contextOf, type Invariant } from "./invariant";
@@ -7,6 +8,9 @@ import { contextOf, type Invariant } from "./invariant";
  * A planned transfer leaves no write with an unknown outcome. TimeoutNow can arrive
  * arbitrarily late and end the sender's term, so a leader sends it only when its whole log is
  * committed, and appends nothing more in that term.
+ *
+ * Only a founder that leads before its disk is bound stays in its term. It may not campaign, and
+ * the others may have no quorum until it appends its binding.
  */
 export const plannedTransfer: Invariant = {
   name: PLANNED_TRANSFER,
@@ -15,8 +19,10 @@ export const plannedTransfer: Invariant = {
     return {
       onSent(sender, { decoded, kind }) {
         if (kind !== raftKinds.TimeoutNow || decoded.kind !== "raft") return;
-        terms.add(decoded.message.term);
-        const { commitIndex, log } = contextOf(sender);
+        const context = contextOf(sender);
+        const { commitIndex, log } = context;
+        const isUnbound = isVoter(context, sender.id) && !isParticipating(context);
+        if (!isUnbound) terms.add(decoded.message.term);
         if (commitIndex === log.lastIndex) return;
         violate(`leader ${sender.id} transfers at ${log.lastIndex}, commit index ${commitIndex}`);
       },
