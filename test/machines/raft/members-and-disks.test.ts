@@ -6,7 +6,13 @@
 import { describe, expect, test } from "bun:test";
 import { becomeLeader } from "../../../src/machines/raft/leadership";
 import type { RaftMessage } from "../../../src/model/messages";
-import { type Configuration, diskId, initialConfiguration } from "../../../src/model/types";
+import {
+  type Configuration,
+  diskId,
+  initialConfiguration,
+  logIndex,
+  term,
+} from "../../../src/model/types";
 import { campaign, elect, MachineDriver, preCampaign, timing } from "../machine-driver";
 import {
   accepted,
@@ -271,4 +277,10 @@ describe("a voter that has not received its own binding yet", () => {
     const node = unaware();
     expect(node.elapse(5 * timing.electionTimeoutMs).state).toBe("follower.awaiting");
   });
+});
+
+test("a node that has lost entries denies its vote, even if the candidate names its disk", () => {
+  const node = new MachineDriver({ lostEntries: { upTo: logIndex(2), inTerm: term(1) } });
+  const { effects } = node.receive(2, requestVote(2, [1, 1], { voterDisk: diskOf(1) }));
+  expect(effects).toContainEqual(sends(2, requestVoteReply(2, false)));
 });

@@ -9,6 +9,7 @@ import {
   appendsDrafts,
   becomesLeader,
   diskOf,
+  entriesFrom,
   hardState,
   logOf,
   noop,
@@ -236,6 +237,15 @@ describe("§5.2 a candidate", () => {
       state: "preCandidate",
       effects: [sends(2, preVote(5, last)), sends(3, preVote(5, last))],
     });
+  });
+
+  test("that loses reports no round or index of the previous term", () => {
+    const node = new MachineDriver();
+    node.receive(2, appendEntries({ term: 1, prev: [0, 0], round: 7, entries: entriesFrom(1, 1) }));
+    node.written(1);
+    campaign(node);
+    const { effects } = node.receive(3, appendEntries({ term: 2, prev: [0, 0] }));
+    expect(effects).toEqual([sends(3, accepted({ term: 2, match: 0, round: 0 }))]);
   });
 });
 

@@ -213,4 +213,11 @@ describe('§5.3 "if AppendEntries fails because of log inconsistency: decrement 
       "matchIndex is within the log",
     );
   });
+
+  test("a rejection does not raise the match index", () => {
+    const node = new MachineDriver({ log: logOf(1, 1, 1), hardState: hardState(1) });
+    elect(node);
+    node.receive(2, rejected({ term: 2, prev: 3, conflict: [3, null] }));
+    expect(node.context.leadership?.matchIndex.size).toBe(0);
+  });
 });

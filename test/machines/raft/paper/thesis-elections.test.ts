@@ -141,6 +141,15 @@ describe('Thesis §9.6 a candidate "only increments its term" once it knows it c
     });
     expect(node.context.election).toBeNull();
   });
+
+  test("a late denial does not elect a pre-candidate", () => {
+    const node = new MachineDriver();
+    campaign(node);
+    node.persisted(1, 1);
+    preCampaign(node);
+    expect(node.receive(2, requestVoteReply(1, false)).state).toBe("preCandidate");
+    expect(node.receive(3, requestVoteReply(1, true)).state).toBe("leader.serving");
+  });
 });
 
 describe("Thesis §4.2.3 the leader lease", () => {

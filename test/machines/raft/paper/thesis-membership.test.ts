@@ -22,6 +22,7 @@ import {
   appendEntries,
   appendsDrafts,
   applies,
+  confirmsRead,
   declinesProposals,
   diskOf,
   entriesFrom,
@@ -172,6 +173,26 @@ describe("Thesis §4.2.2 a leader that is removed", () => {
     const { effects, state } = node.receive(3, accepted({ term: 1, match: lastIndex }));
     expect(state).toBe("follower.awaiting");
     expect(effects).toContainEqual(sends(2, timeoutNow(1)));
+  });
+
+  test("does not count itself for a read", () => {
+    const node = leaderOf(three);
+    requestChange(node, removing(1));
+    node.hear({ type: "client.readRequested", read: 1 });
+    const reply = accepted({ term: 1, match: 1, round: 1 });
+    expect(node.receive(2, reply).effects).not.toContainEqual(confirmsRead(1, 1));
+    expect(node.receive(3, reply).effects).toContainEqual(confirmsRead(1, 1));
+  });
+
+  test("campaigns until that is committed, but does not count its own vote", () => {
+    const node = leaderOf(three);
+    requestChange(node, removing(1));
+    node.hear({ type: "progress.stalled", idleMs: 0 });
+    expect(node.timeOut().state).toBe("preCandidate");
+    for (const peer of [2, 3]) node.receive(peer, preVoteReply(2, true));
+    node.persisted(2, 1);
+    expect(node.receive(2, requestVoteReply(2, true)).state).toBe("candidate");
+    expect(node.receive(3, requestVoteReply(2, true)).state).toBe("leader.leaving");
   });
 });
 
