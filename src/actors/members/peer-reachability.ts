@@ -37,12 +37,15 @@ export function getReachability(raft: RaftActor, view: ClusterView): readonly Pe
     const link = links.find(({ peer }) => peer === id) ?? null;
     const isOpen = link?.state === "open";
     const sinceAliveMs = view.msSince(link?.aliveMs ?? null);
+    const voter = isVoter(context, id);
+    // Only a leader sends Raft messages to a learner.
+    const expectingMs = voter || context.leadership !== null ? view.expectingRepliesMs : null;
     // A peer can reply to pings and still ignore Raft messages.
-    const linkMs = isOpen ? (view.expectingRepliesMs ?? sinceAliveMs) : sinceAliveMs;
+    const linkMs = isOpen ? (expectingMs ?? sinceAliveMs) : sinceAliveMs;
     return {
       id,
-      voter: isVoter(context, id),
-      healthy: view.isHealthy(id) || (isOpen && view.isRecent(view.expectingRepliesMs ?? 0)),
+      voter,
+      healthy: view.isHealthy(id) || (isOpen && view.isRecent(expectingMs ?? 0)),
       silenceMs: minOrNull(view.silenceMs(id), linkMs),
       hasFreeSpace: !context.fullDisks.has(id),
       link,
