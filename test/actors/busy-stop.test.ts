@@ -23,7 +23,7 @@ const REQUESTS = [
   { kind: "catchUp" },
   { kind: "clusterStatus" },
   { kind: "snapshot" },
-  { kind: "awaitMember", id: 6 },
+  { kind: "awaitMember", id: 6, addedAt: 1_000_000 },
   { kind: "changeMembers", change: { kind: "promote", id: 6 } },
   { kind: "transferLeadership", to: 6 },
 ];

@@ -45,7 +45,7 @@ test("a stopped node keeps no timer running", () => {
 });
 
 test.each([
-  { kind: "awaitMember", id: 6 },
+  { kind: "awaitMember", id: 6, addedAt: 1_000_000 },
   { kind: "mayRenew", leases: [1] },
   { kind: "catchUp" },
   { kind: "clusterStatus" },

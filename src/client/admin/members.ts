@@ -11,7 +11,10 @@ import { isMemberAnswer, isMembersAnswer, isRemovedAnswer } from "../model/respo
 export interface AddMemberOptions extends CallOptions {
   /** Keeps the node a learner, which replicates the log but does not vote. */
   readonly learner?: boolean | undefined;
-  /** Waits until the node has reached its final role or the call times out. */
+  /**
+   * Waits until the node has reached its final role or the call times out. Throws
+   * `membership_conflict` if the node is removed meanwhile.
+   */
   readonly wait?: boolean | undefined;
 }
 

@@ -98,7 +98,7 @@ test("a wait for a member ends once: when it has joined, at the timeout, or at t
   const { append, clock, commit, membership } = running();
   const ends: string[] = [];
   const wait = (id: number, timeoutMs = 1000) =>
-    membership.whenJoined(id, timeoutMs, (hasJoined) =>
+    membership.whenJoined({ id, addedAt: 100 }, timeoutMs, (hasJoined) =>
       ends.push(`${id} ${hasJoined} at ${clock.nowMs()}`),
     );
   for (const id of [2, 4, 5, 6, 7]) wait(id, id === 7 ? 5000 : 1000);

@@ -2,7 +2,7 @@
 import { readReachableAddress } from "../../../base/addresses";
 import { expandBarePort } from "../../../base/bare-port";
 import type { MemberStatus, Members } from "../../../model/cluster-status";
-import { invalidRequest, membershipConflict, notFound } from "../../../model/errors";
+import { invalidRequest, membershipConflict, notFound, RequestError } from "../../../model/errors";
 import type { Address, LogIndex, NodeId } from "../../../model/types";
 import type { Caller, Handlers } from "../caller";
 
@@ -26,9 +26,8 @@ export const memberHandlers: Handlers<
     const timeLeftMs = countdown(caller, timeoutMs);
     const change = { kind: "add", id, peerAddress, stays } as const;
     const { index } = await caller.run({ kind: "changeMembers", change }, timeLeftMs());
-    // The member is added, so nothing from here on may fail the request.
-    const isSettled =
-      waits && (await caller.run({ kind: "awaitMember", id }, timeLeftMs()).catch(() => false));
+    // The member is added, so from here on only its removal may fail the request.
+    const isSettled = waits && (await awaitMember(caller, id, index, timeLeftMs()));
     const added: MemberStatus = {
       id,
       peerAddress,
@@ -67,6 +66,21 @@ export const memberHandlers: Handlers<
     return memberAfter(caller, index, changed, timeLeftMs());
   },
 };
+
+/** Returns whether the member has joined in time. Throws only if it was removed. */
+async function awaitMember(
+  caller: Caller,
+  id: NodeId,
+  addedAt: LogIndex,
+  timeoutMs: number,
+): Promise<boolean> {
+  try {
+    return await caller.run({ kind: "awaitMember", id, addedAt }, timeoutMs);
+  } catch (error) {
+    if (error instanceof RequestError && error.code === "membership_conflict") throw error;
+    return false;
+  }
+}
 
 /**
  * The member after the change at `index`. Returns `expected` if this node's log does not reach that

@@ -2,6 +2,7 @@
 import { describe, expect, test } from "bun:test";
 import { Value } from "@sinclair/typebox/value";
 import { MembersAnswer } from "../../../../src/api/rest/schemas";
+import { trusted } from "../../../../src/simulation/cluster/pending-request";
 import { invalidRequest, type Send, testApi } from "../test-api";
 
 const MEMBERS = "/v1/cluster/members";
@@ -116,6 +117,27 @@ describe("adding a node", () => {
     expect(waited.json()).toEqual(joining);
     expect(waited.headers.get("location")).toBe(`${MEMBERS}/4`);
     expect(late.node.seen("awaitMember").map(({ timeoutMs }) => timeoutMs)).toEqual([100]);
+  });
+
+  test("fails as soon as the awaited member is removed", async () => {
+    const { send, node } = clusterApi(true);
+    const { clock } = node.cluster;
+    const removal = { kind: "changeMembers", change: { kind: "remove", id: 4, force: false } };
+    const remove = () =>
+      node.cluster.node(1).running.actor.handle.execute(removal, trusted(1000), () => {});
+    clock.schedule(500, remove, node.cluster.node(1).process);
+    let isLate = false;
+    clock.schedule(1000, () => {
+      isLate = true;
+    });
+    const response = await addNewcomer(send, "?wait=true&timeout=30s");
+    expect([response.status, isLate]).toEqual([409, false]);
+    expect(response.json()).toMatchObject({
+      code: "membership_conflict",
+      detail: "node 4 was added, but was removed before it had joined",
+      outcome: "applied",
+      retryable: false,
+    });
   });
 
   test("returns the new member even if this node has not applied the change", async () => {
