@@ -14,16 +14,20 @@ export interface SpaceRules {
   readonly underCorruptAlarm: boolean;
 }
 
-const UNSTOPPED = { onFullDisk: true, underNoSpaceAlarm: true, underCorruptAlarm: true } as const;
+const ALWAYS_ALLOWED = {
+  onFullDisk: true,
+  underNoSpaceAlarm: true,
+  underCorruptAlarm: true,
+} as const;
 
 export const SPACE_RULES: { readonly [Effect in SpaceEffect]: SpaceRules } = {
   /** Adds or overwrites. An overwrite needs disk space, but its memory is freed by compaction. */
   stores: { onFullDisk: false, quota: "data", underNoSpaceAlarm: false, underCorruptAlarm: false },
-  deletes: { ...UNSTOPPED, quota: "delete", underCorruptAlarm: false },
+  deletes: { ...ALWAYS_ALLOWED, quota: "delete", underCorruptAlarm: false },
   /** Deletes in a session retain less than deletes with ordinary idempotency keys. */
-  opensSession: { ...UNSTOPPED, quota: "session" },
+  opensSession: { ...ALWAYS_ALLOWED, quota: "session" },
   /** Renewals, expiry and compaction continue, because locks and the quota depend on them. */
-  maintains: { ...UNSTOPPED, quota: "delete" },
+  maintains: { ...ALWAYS_ALLOWED, quota: "delete" },
   /** Revoking a leaked secret can require adding an account first, so every change is allowed. */
-  changesAccess: { ...UNSTOPPED, quota: "exempt" },
+  changesAccess: { ...ALWAYS_ALLOWED, quota: "exempt" },
 };

@@ -1,7 +1,8 @@
 /**
- * Records what no statechart shows as transitions: blocked writes, the health of the disk, pauses,
- * gaps between commits, replaced members, expired certificates, recoveries, restores and the intent
- * to stop. Every run starts healthy. The reasons contain no keys.
+ * Records conditions that have no statechart, in the form of transitions: blocked writes, the
+ * health of the disk, pauses, gaps between commits, replaced members, expired certificates,
+ * recoveries, restores and the intent to stop. Every run starts healthy. The reasons contain no
+ * keys.
  */
 
 import { formatBytes, QUOTA_REJECTS } from "../actors/runtime/status-messages";

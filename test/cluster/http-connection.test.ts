@@ -1,3 +1,4 @@
+/** Tests the HTTP connection of the harness, on whose outcomes the recorded histories rely. */
 import { afterAll, expect, test } from "bun:test";
 import { EVENT_MS_MAX } from "../support/timeouts";
 import { HttpConnection, NoResponseError, NotSentError } from "./harness/http-connection";
@@ -53,14 +54,15 @@ test("reads a chunked response completely", async () => {
 
 test("reports a refused connection as not sent", async () => {
   const connection = new HttpConnection(freePort());
-  expect(connection.request("GET", "/echo", { timeoutMs })).rejects.toBeInstanceOf(NotSentError);
+  await expect(connection.request("GET", "/echo", { timeoutMs })).rejects.toBeInstanceOf(
+    NotSentError,
+  );
 });
 
 test("reports a timeout as an unknown outcome and reconnects", async () => {
   const connection = new HttpConnection(port);
   const late = connection.request("GET", "/never", { timeoutMs: 30 });
-  expect(late).rejects.toBeInstanceOf(NoResponseError);
-  await late.catch(() => null);
+  await expect(late).rejects.toBeInstanceOf(NoResponseError);
   expect((await connection.request("GET", "/echo", { timeoutMs })).status).toBe(200);
   connection.close();
 });
@@ -79,8 +81,7 @@ test("a connection that is cut after sending is not silently retried", async () 
   served = 0;
   const connection = new HttpConnection(cutter.port);
   const lost = connection.request("POST", "/set", { body: "{}", timeoutMs });
-  expect(lost).rejects.toBeInstanceOf(NoResponseError);
-  await lost.catch(() => null);
+  await expect(lost).rejects.toBeInstanceOf(NoResponseError);
   expect(served).toBe(1);
   cutter.stop(true);
 });

@@ -1,4 +1,7 @@
-/** An old start is only useful if the run crosses the boundaries that its numbers start below. */
+/**
+ * In an old start, a simulated cluster begins as if it had run for years: its indexes, terms and
+ * other numbers are just below boundaries such as 2^32. This checks that the runs cross them.
+ */
 import { expect, test } from "bun:test";
 import { HARD_STATE_FILE, HardStateFile } from "../../src/store/directory/hard-state";
 import { BOUNDARIES } from "../checker/draw-age";

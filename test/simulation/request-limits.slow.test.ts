@@ -42,15 +42,14 @@ test.each([
   (_, requestLimits, streams) => {
     const ends = send(everyRequest, { requestLimits, streams });
     const { bytes, operations } = LIMIT_OUTCOMES;
-    const outcomes = [
-      "ok through an API",
-      bytes.at,
-      bytes.beyond,
-      operations.at,
-      operations.beyond,
-    ];
     // One shape is at both limits, whether or not it has a byte too many.
-    expect(outcomes.map((outcome) => ends.get(outcome))).toEqual([18, 12, 12, 8, 6]);
+    expect(Object.fromEntries(ends)).toMatchObject({
+      "ok through an API": 18,
+      [bytes.at]: 12,
+      [bytes.beyond]: 12,
+      [operations.at]: 8,
+      [operations.beyond]: 6,
+    });
   },
 );
 

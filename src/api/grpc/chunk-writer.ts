@@ -1,7 +1,7 @@
 /**
  * Collects a large protobuf message front to back. Its length, and that of each nested message,
  * must be sent before the contents. A first pass therefore measures them, and a second one produces
- * the chunks. A moderate message without nested ones keeps its bytes from the first pass.
+ * the chunks. A message of up to 4 MiB without nested ones keeps its bytes from the first pass.
  */
 import type { Sliced } from "../../base/sliced";
 import { Writer } from "./wire";
@@ -54,6 +54,7 @@ export class ChunkWriter {
   beginNested(tag: number): () => void {
     const index = this.#nestedCount++;
     const appendHeader = () => {
+      // `piece` is written backward, so the tag ends up before the length.
       this.piece.number(this.#lengths[index] ?? 0);
       this.piece.number(tag);
       this.appendPiece();

@@ -75,7 +75,7 @@ function findKnown(records: Records, id: number, absences: readonly Absence[]): 
   return [...own, ...findNotListening(records, id)];
 }
 
-/** A leader needs a majority, so it appears in the records at any other time. */
+/** Returns the periods in which a majority of the voters left no record. */
 export function findBlindSpots(records: Records, absences: readonly Absence[]): readonly Gap[] {
   const ids = new Set([...records.ids, ...records.memberships.flatMap(({ voters }) => voters)]);
   const known = new Map([...ids].map((id) => [id, findKnown(records, id, absences)]));
