@@ -33,6 +33,9 @@ export function startScan(prefixes: readonly string[]): KeyScan {
   return { items: [], remaining, requestCount: 0, isLarge: false };
 }
 
+/** Whether the scan has a result and nothing left to read. */
+export const isComplete = (scan: KeyScan | undefined): boolean => scan?.remaining.length === 0;
+
 /** Runs one step. With a `folder`, the scan does not return to the subfolders that it skips. */
 export async function continueScan(
   client: Pick<Client, "page">,
@@ -58,7 +61,12 @@ export async function continueScan(
   return { items, remaining, requestCount, isLarge };
 }
 
-/** Splits the keys after a page into those after the last key's group, and that group's rest. */
+/**
+ * Splits the keys after a page into those after the last key's group, and that group's rest.
+ *
+ * For example, a page that ends at `a/b/7` is in the group `a/`. The scan continues at `a0`,
+ * because `0` is the character after `/`, and returns to the rest of `a/` later.
+ */
 function rangesAfter(prefix: string, items: readonly ListedKey[], cursor: string): Range[] {
   const last = items.at(-1);
   if (last === undefined || last.key_encoding !== undefined) return [{ prefix, cursor }];

@@ -23,7 +23,10 @@ export interface StoredDraft {
   readonly name: Signal<string>;
   readonly value: Signal<EditableValue>;
   readonly ttl: Signal<TtlEdit>;
-  /** The stored value when editing began. A save fails if the key has changed since. */
+  /**
+   * The stored value when editing began. A save fails if the key has changed since. Null means
+   * either that the key is absent, or that it has not been read since it was opened or saved.
+   */
   readonly base: Signal<KeyValue | null>;
 }
 

@@ -1,67 +1,88 @@
-/** Finds the leased keys, from which both the locks and the instances of services follow. */
-import { useSignal } from "@preact/signals";
-import { useMemo, useRef } from "preact/hooks";
+/**
+ * Shows the locks and the leases. Both panels are derived from the keys that have a lease.
+ *
+ * Those keys have two sources. The list of leases is the cheaper one, but it needs an operator's
+ * rights and names only the first keys of each lease. Where that is not enough, a scan of the
+ * readable keys finds the rest.
+ */
+import { useMemo } from "preact/hooks";
 import { mayOperate, mayRead } from "../../../client/admin/own-rights";
 import { nowMs } from "../live/clock";
-import { NO_LEASES, PAGES_PER_REFRESH, PAGES_PER_STEP, scanLeases } from "../live/lease-scan";
+import { isComplete } from "../live/key-scan";
 import { formatCount } from "../view/formats";
 import { collectLeasedKeys, hasUnlistedKeys, locksAmong } from "../view/leases";
 import { Action, describeSearch, ScanStatus } from "./key-rows";
 import { LeasesPanel } from "./leases-panel";
 import { LocksPanel } from "./locks-panel";
 import { usePage } from "./page-context";
-import { useKeyNames } from "./use-key-names";
-import { useRead } from "./use-read";
+import { type KeyNames, useKeyNames } from "./use-key-names";
+import { type Leases, useLeases } from "./use-leases";
 
 const REFRESH_MS = 1_000;
-const SCAN_PACE_MS = 350;
+/** The average interval between the requests of a key scan that adds to the list of leases. */
+const EXTRA_SCAN_PACE_MS = 1_000;
+/** A key scan that is the only source can also use the requests that the list would send. */
+const SOLE_SCAN_PACE_MS = 350;
 
 export function CoordinationPanels() {
-  const { cluster } = usePage();
-  const rights = cluster.rights.value;
+  const rights = usePage().cluster.rights.value;
+  const mayListLeases = rights !== null && mayOperate(rights);
   const turn = Math.floor(nowMs.value / REFRESH_MS);
-  const mayList = rights !== null && mayOperate(rights);
-  const steps = useSignal(1);
-  const last = useRef({ ...NO_LEASES, pagesMax: 0 });
-  const leases = useRead(mayList ? `leases ${steps.value}` : null, turn, async () => {
-    const [before, pagesMax] = [last.current, steps.peek() * PAGES_PER_STEP];
-    const isRefresh = before.pagesMax === pagesMax;
-    const from = isRefresh ? before : { ...before, next: before.stoppedAt ?? before.next };
-    const count = isRefresh ? PAGES_PER_REFRESH : pagesMax;
-    const scan = await scanLeases(cluster.client().leases, from, count, pagesMax);
-    last.current = { ...scan, pagesMax };
-    return scan;
-  });
-  const listed = mayList ? leases.body : undefined;
-  // Listing leases is the cheaper way to find leased keys, but it returns only their first keys.
-  const needsScan = !mayList || listed?.items.some(hasUnlistedKeys);
-  const scan = useKeyNames(needsScan ? "" : null, { paceMs: mayList ? REFRESH_MS : SCAN_PACE_MS });
-  const scanned = needsScan ? scan.body : undefined;
-  const keys = useMemo(
-    () => (listed ?? scanned) && collectLeasedKeys(listed?.items, scanned?.items ?? []),
-    [listed, scanned],
-  );
-  const items = useMemo(
-    () => keys && locksAmong(keys).filter((name) => rights && mayRead(rights, `${name}/`)),
-    [keys, rights],
-  );
-  const isTruncated = Boolean(listed?.stoppedAt || (needsScan && scanned?.remaining.length !== 0));
-  const failure = (mayList ? leases.failure : null) ?? (needsScan ? scan.failure : null);
+
+  // A source is null while it is not used.
+  const leases = useLeases(mayListLeases, turn);
+  const keyScan = useKeyScanIfNeeded(leases);
+  const failure = leases?.failure ?? keyScan?.failure ?? null;
+  const hasUnreadLeases = Boolean(leases?.body?.stoppedAt);
+  const hasUnreadKeys = keyScan !== null && !isComplete(keyScan.body);
+
+  const listedLeases = leases?.body?.items;
+  const scannedKeys = keyScan?.body?.items;
+  const leasedKeys = useMemo(() => {
+    const isLoading = listedLeases === undefined && scannedKeys === undefined;
+    return isLoading ? undefined : collectLeasedKeys(listedLeases, scannedKeys ?? []);
+  }, [listedLeases, scannedKeys]);
+  const lockNames = useMemo(() => {
+    if (leasedKeys === undefined || rights === null) return undefined;
+    return locksAmong(leasedKeys).filter((name) => mayRead(rights, `${name}/`));
+  }, [leasedKeys, rights]);
+
   return (
     <>
-      <LocksPanel names={{ body: items && { items, isTruncated }, failure }} turn={turn} />
-      <LeasesPanel keys={{ body: keys, failure }} leases={listed?.items}>
-        {listed?.stoppedAt && (
-          <p class="aside scan-status">
-            Read {formatCount(listed.items.length)} leases so far, so counts may be too low.
-            <Action label="Continue" onClick={() => (steps.value += 1)} />
-          </p>
+      <LocksPanel
+        names={{ body: lockNames, failure }}
+        isTruncated={hasUnreadLeases || hasUnreadKeys}
+        turn={turn}
+      />
+      <LeasesPanel keys={{ body: leasedKeys, failure }} leases={listedLeases}>
+        {leases && <LeaseListStatus leases={leases} />}
+        {keyScan && (
+          <ScanStatus names={keyScan} covered={`${describeSearch(keyScan)} for leases`} />
         )}
-        {needsScan && <ScanStatus names={scan} covered={`${describeSearch(scan)} for leases`} />}
-        {rights !== null && !mayList && (
+        {rights !== null && !mayListLeases && (
           <p class="aside">This account is not allowed to list leases, so only keys are shown.</p>
         )}
       </LeasesPanel>
     </>
+  );
+}
+
+/** Scans the readable keys if there is no list of leases, or if that list omits keys. */
+function useKeyScanIfNeeded(leases: Leases | null): KeyNames | null {
+  const isSoleSource = leases === null;
+  const isNeeded = isSoleSource || leases.body?.items.some(hasUnlistedKeys);
+  const paceMs = isSoleSource ? SOLE_SCAN_PACE_MS : EXTRA_SCAN_PACE_MS;
+  const keyScan = useKeyNames(isNeeded ? "" : null, { paceMs });
+  return isNeeded ? keyScan : null;
+}
+
+/** Offers to continue a list of leases that has stopped at its limit. */
+function LeaseListStatus({ leases: { body, loadMore } }: { leases: Leases }) {
+  if (!body?.stoppedAt) return null;
+  return (
+    <p class="aside scan-status">
+      Read {formatCount(body.items.length)} leases so far, so counts may be too low.
+      <Action label="Continue" onClick={loadMore} />
+    </p>
   );
 }

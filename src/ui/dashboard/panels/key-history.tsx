@@ -1,7 +1,7 @@
 /** Lists the changes of a key, newest first. */
 import { useSignal } from "@preact/signals";
 import type { KeyChange, KeyValue } from "../../../client/index";
-import { listChanges } from "../live/listings";
+import { listChanges } from "../live/key-history";
 import { formatCount } from "../view/formats";
 import { mayReadLog } from "../view/rights";
 import { entryHash } from "../view/route";

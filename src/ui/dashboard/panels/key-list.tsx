@@ -1,7 +1,8 @@
 /** Shows the keys as a folder tree or as search results, with a preview of each value. */
-import type { Signal } from "@preact/signals";
-import { useMemo, useRef } from "preact/hooks";
+import { type Signal, useSignal } from "@preact/signals";
+import { useEffect, useMemo, useRef } from "preact/hooks";
 import { mayChange, readablePrefixes } from "../../../client/admin/own-rights";
+import { isComplete } from "../live/key-scan";
 import { escapeInvisible, formatCountOf } from "../view/formats";
 import { type FolderRow, foundRows, type KeyRow, treeRows } from "../view/key-tree";
 import {
@@ -23,6 +24,7 @@ import { useStoreVersion } from "./use-store-version";
 /** With at most this many keys, all folders start expanded. */
 const OPEN_KEYS_MAX = 30;
 const COUNT_POLL_MS = 5_000;
+const TYPING_PAUSE_MS = 250;
 
 interface KeyListProps {
   /** The list reloads when this changes. */
@@ -114,9 +116,11 @@ function KeyCount({ folder }: { folder: string }) {
 /** Lists the keys that start with `text`, and then those that contain it. */
 export function KeySearch({ generation, onOpen, text }: KeyListProps & { text: string }) {
   const byPrefix = useKeyNames(text, { generation });
-  const hasAllByPrefix = byPrefix.body?.remaining.length === 0;
-  // This scan does not depend on the text, so typing does not repeat it.
-  const all = useKeyNames(hasAllByPrefix ? "" : null, { generation });
+  const hasAllByPrefix = isComplete(byPrefix.body);
+  // Typing stops this scan and a pause restarts it, so each search sees the current keys. Until
+  // then, the matches come from the previous result.
+  const isTyping = useIsTyping(text);
+  const all = useKeyNames(hasAllByPrefix && !isTyping ? "" : null, { generation });
   const rows = useMemo(
     () => foundRows([...(byPrefix.body?.items ?? []), ...(all.body?.items ?? [])], text),
     [byPrefix.body, all.body, text],
@@ -127,14 +131,33 @@ export function KeySearch({ generation, onOpen, text }: KeyListProps & { text: s
     all.reload();
   };
   const scope = names === all ? "for matches inside names" : "with this prefix";
+  const isSearching = byPrefix.isLoading || names.isLoading;
   return (
     <div class="key-list" style={indentStyle(0)}>
       <ReadStatus subject="the keys" reading={names} />
       <ScanStatus names={{ ...names, reload }} covered={`${describeSearch(names)} ${scope}`} />
-      <Rows of={rows} render={(row) => renderKey(row, all.body?.isLarge ?? true, onOpen)} />
-      {rows.length === 0 && !byPrefix.isLoading && !all.isLoading && (
-        <p class="empty">No key matches{all.body?.remaining.length ? " so far" : ""}.</p>
+      {names.body !== undefined && names.failure === null && (
+        <p class="aside scan-status" role="status">
+          {isSearching ? "Searching…" : describeMatches(rows.length, isComplete(names.body))}
+        </p>
       )}
+      <Rows of={rows} render={(row) => renderKey(row, all.body?.isLarge ?? true, onOpen)} />
     </div>
   );
+}
+
+function describeMatches(count: number, isFinal: boolean): string {
+  const matches =
+    count === 0 ? "No key matches" : formatCountOf(count, "key matches", "keys match");
+  return isFinal ? `${matches}.` : `${matches} so far.`;
+}
+
+/** Whether `text` has changed within the last `TYPING_PAUSE_MS`. */
+function useIsTyping(text: string): boolean {
+  const settledText = useSignal(text);
+  useEffect(() => {
+    const timer = setTimeout(() => (settledText.value = text), TYPING_PAUSE_MS);
+    return () => clearTimeout(timer);
+  }, [text]);
+  return settledText.value !== text;
 }

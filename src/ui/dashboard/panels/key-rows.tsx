@@ -3,7 +3,7 @@ import { useSignal } from "@preact/signals";
 import type { ComponentChildren } from "preact";
 import { useRef } from "preact/hooks";
 import { mayRead } from "../../../client/admin/own-rights";
-import { escapeInvisible, formatCountOf } from "../view/formats";
+import { escapeKey, formatCountOf } from "../view/formats";
 import type { RowBase } from "../view/key-tree";
 import { keyHash } from "../view/route";
 import { TimeLeft } from "./key-ttl";
@@ -59,8 +59,8 @@ export const describeSearch = ({ body }: KeyNames): string =>
 /** Shows the last part of a key; a screen reader reads the whole key. */
 const Title = ({ row: { parent, title } }: { row: RowBase }) => (
   <span class="key-title mono">
-    <span class="unseen">{escapeInvisible(parent)}</span>
-    {escapeInvisible(title)}
+    <span class="unseen">{escapeKey(parent)}</span>
+    {escapeKey(title)}
   </span>
 );
 
@@ -75,7 +75,7 @@ export const FolderLine = ({ count, isOpen, onToggle, row }: FolderLineProps) =>
   <button
     type="button"
     class="key-line key-folder"
-    title={escapeInvisible(row.parent + row.title)}
+    title={escapeKey(row.parent + row.title)}
     aria-expanded={isOpen}
     onClick={onToggle}
   >
@@ -104,7 +104,7 @@ export function KeyLine({ isPolled, onOpen, revision = 0, row }: KeyLineProps) {
       ref={element}
       class="key-line"
       href={keyHash(key)}
-      title={escapeInvisible(key)}
+      title={escapeKey(key)}
       aria-current={key === route.value.key ? "true" : undefined}
       data-deleted={preview === null}
       onClick={onOpen}

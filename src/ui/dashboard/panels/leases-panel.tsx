@@ -35,6 +35,7 @@ export function LeasesPanel({ children, keys, leases }: LeasesPanelProps) {
     [keys.body, leases, search.value],
   );
   const rowCount = [...folders, ...others].reduce((sum, { rows }) => sum + rows.length, 0);
+  const isFiltered = search.value !== "" && keys.body !== undefined;
   const renderGroup = ({ rows, title }: LeaseGroup, unit: string) => {
     const isOpen = opened.value.get(title) ?? rowCount <= OPEN_ROWS_MAX;
     return (
@@ -55,8 +56,10 @@ export function LeasesPanel({ children, keys, leases }: LeasesPanelProps) {
     <Panel
       id="leases"
       title="Leases"
-      note="and their keys, by folder"
-      tools={<SearchField label="Lease or key" placeholder="Search leases" text={search} />}
+      note={isFiltered ? formatCountOf(rowCount, "match", "matches") : "and their keys, by folder"}
+      tools={
+        <SearchField label="Lease or key" placeholder="Search keys or lease IDs" text={search} />
+      }
     >
       <ReadStatus subject="the leases" reading={keys} />
       <div class="key-list scroll leases-scroll" style={indentStyle(0)}>

@@ -9,16 +9,24 @@ const OUTCOMES: Readonly<Record<string, string>> = {
   unknown: "The change may or may not have been made.",
 };
 
-const describe = ({ facts: { detail, outcome } }: ClientError): string =>
-  `Error: ${detail}. ${OUTCOMES[outcome ?? ""] ?? ""}`;
+interface OutcomeProps {
+  readonly of: Signal<string | ClientError | null>;
+  /** Sentences that replace the node's own description of an error. */
+  readonly messages?: Partial<Record<ClientError["code"], string>>;
+}
 
-export function Outcome({ of: outcome }: { of: Signal<string | ClientError | null> }) {
+function describe({ code, facts }: ClientError, messages: OutcomeProps["messages"]): string {
+  const message = messages?.[code] ?? `Error: ${facts.detail}.`;
+  return `${message} ${OUTCOMES[facts.outcome ?? ""] ?? ""}`;
+}
+
+export function Outcome({ messages, of: outcome }: OutcomeProps) {
   const result = outcome.value;
   if (result === null) return null;
   const isProblem = typeof result !== "string";
   return (
     <p class="outcome" data-ok={String(!isProblem)} role={isProblem ? "alert" : "status"}>
-      <span>{isProblem ? describe(result) : result}</span>
+      <span>{isProblem ? describe(result, messages) : result}</span>
       <button
         type="button"
         class="quiet"

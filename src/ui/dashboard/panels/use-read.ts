@@ -52,8 +52,11 @@ export function useRead<Body>(
         waitingSinceMs.value = null;
       } else {
         last.version = Number.NaN;
+        // Without a quorum, a read can time out on a node that responds to other requests.
         const failure =
-          isClientError(result) && isUnreachable(result) ? "no node responds" : result.message;
+          isClientError(result) && isUnreachable(result)
+            ? "the request got no response"
+            : result.message;
         reading.value = { body: reading.peek().body, failure };
       }
       finished.value += 1;

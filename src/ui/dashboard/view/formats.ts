@@ -67,16 +67,23 @@ export const truncate = (text: string, length: number): string =>
 const INVISIBLE = /[\p{Cc}\p{Zl}\p{Zp}\u200b\u200e\u200f\u202a-\u202e\u2066-\u2069\ufeff]/gu;
 const ESCAPES: Readonly<Record<string, string>> = { "\n": "\\n", "\r": "\\r", "\t": "\\t" };
 
+const escapeCharacter = (character: string): string =>
+  ESCAPES[character] ?? `\\u${character.charCodeAt(0).toString(16).padStart(4, "0")}`;
+
 /** Escapes invisible and control characters in JSON style. */
 export const escapeInvisible = (text: string): string =>
-  text.replaceAll(
-    INVISIBLE,
-    (found) => ESCAPES[found] ?? `\\u${found.charCodeAt(0).toString(16).padStart(4, "0")}`,
-  );
+  text.replaceAll(INVISIBLE, escapeCharacter);
+
+/** Also escapes trailing spaces, which would make two keys look the same. */
+export function escapeKey(key: string): string {
+  const trimmed = key.trimEnd();
+  const spaces = [...key.slice(trimmed.length)];
+  return escapeInvisible(trimmed) + spaces.map(escapeCharacter).join("");
+}
 
 /** A key as the page shows it. */
 export const keyTitle = (item: { readonly key: string; readonly key_encoding?: "base64" }) =>
-  item.key_encoding === undefined ? escapeInvisible(item.key) : `base64:${item.key}`;
+  item.key_encoding === undefined ? escapeKey(item.key) : `base64:${item.key}`;
 
 const NAMES_SHOWN = 3;
 

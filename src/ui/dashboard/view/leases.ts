@@ -54,19 +54,29 @@ export function groupLeases(
       const name = { parent, title: key.slice(parent.length), depth: 1 };
       return { name, lease, status: statuses.get(lease) };
     });
-  for (const { lease } of instances) statuses.delete(lease);
   const wanted = text.toLowerCase();
-  const matches = ({ lease, name, status }: LeaseRow) => {
-    const names = name ? [name.parent + name.title] : (status?.keys ?? []).map(({ key }) => key);
-    return [lease, status?.owner, ...names].some((field) => field?.toLowerCase().includes(wanted));
-  };
-  const group = (all: readonly LeaseRow[], titleOf: (row: LeaseRow) => string): LeaseGroup[] =>
-    [...Map.groupBy(all.filter(matches), titleOf)]
-      .map(([title, rows]) => ({ title, rows }))
-      .toSorted((one, other) => (one.title < other.title ? -1 : 1));
-  const rest = [...statuses].map(([lease, status]) => ({ lease, status }));
+  const matches = ({ lease, status }: LeaseRow, names: readonly string[]) =>
+    [lease, status?.owner, ...names].some((field) => field?.toLowerCase().includes(wanted));
+  const keyRows = instances.filter((row) => matches(row, [row.name.parent + row.name.title]));
+
+  // A lease that no key row shows can still match by another key, such as that of a lock.
+  const shownLeases = new Set(keyRows.map(({ lease }) => lease));
+  const keysByLease = Map.groupBy(keys, ({ lease }) => lease);
+  const keyNamesOf = (status: LeaseStatus) =>
+    [...status.keys, ...(keysByLease.get(status.lease) ?? [])].map(({ key }) => key);
+  const leaseRows = leases
+    .filter(({ lease }) => !shownLeases.has(lease))
+    .map((status) => ({ lease: status.lease, status }))
+    .filter((row) => matches(row, keyNamesOf(row.status)));
   return {
-    folders: group(instances, ({ name }) => name?.parent || "(no folder)"),
-    others: group(rest, ({ status }) => (status?.key_count ? "(other leases)" : "(no keys)")),
+    folders: groupRows(keyRows, ({ name }) => name?.parent || "(no folder)"),
+    others: groupRows(leaseRows, ({ status }) =>
+      status?.key_count ? "(other leases)" : "(no keys)",
+    ),
   };
 }
+
+const groupRows = (all: readonly LeaseRow[], titleOf: (row: LeaseRow) => string): LeaseGroup[] =>
+  [...Map.groupBy(all, titleOf)]
+    .map(([title, rows]) => ({ title, rows }))
+    .toSorted((one, other) => (one.title < other.title ? -1 : 1));

@@ -3,8 +3,8 @@ import type { Client, KeyChange } from "../../../client/index";
 
 const CHANGES_PER_REQUEST = 20;
 
-export interface Listing<Item> {
-  readonly items: readonly Item[];
+export interface ChangeList {
+  readonly items: readonly KeyChange[];
   /** Whether the list was truncated. */
   readonly isTruncated: boolean;
 }
@@ -14,7 +14,7 @@ export async function listChanges(
   client: Client,
   key: string,
   itemsMax: number,
-): Promise<Listing<KeyChange>> {
+): Promise<ChangeList> {
   const items: KeyChange[] = [];
   let before: number | null | undefined;
   while (before !== null && items.length < itemsMax) {
