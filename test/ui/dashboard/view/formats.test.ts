@@ -1,6 +1,7 @@
 import { expect, test } from "bun:test";
 import {
   escapeInvisible,
+  escapeKey,
   formatBytes,
   formatClockTime,
   formatCount,
@@ -70,4 +71,8 @@ test("truncates a long list of names and counts the rest", () => {
   expect(formatNameList(["a", "b"])).toBe("a, b");
   expect(formatNameList(["a", "b", "c", "d"], 5_000)).toBe("a, b, c and 4,997 more");
   expect(formatNameList([], 2)).toBe("2 not shown");
+});
+
+test("only the trailing spaces of a key are escaped", () => {
+  expect(escapeKey("a b\t/c \u00a0\n")).toBe("a b\\t/c\\u0020\\u00a0\\n");
 });

@@ -52,6 +52,8 @@ test("groups keys by folder without locks, and keeps every lease visible", () =>
     "(other leases) 3,5",
   ]);
   expect(search("WEB/a")).toEqual(["web/ a"]);
+  expect(search("job")).toEqual(["(other leases) 1,3"]);
+  expect(search("1")).toEqual(["web/ b"]);
   expect(search("4")).toEqual(["(no keys) 4"]);
 });
 
