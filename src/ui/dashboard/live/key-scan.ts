@@ -24,6 +24,8 @@ export interface KeyScan {
   /** The ranges that the next step reads. */
   readonly remaining: readonly Range[];
   readonly requestCount: number;
+  /** The revision of the store when the first page was read. */
+  readonly revision?: number | undefined;
   /** Whether a prefix has more than one page of keys. */
   readonly isLarge: boolean;
 }
@@ -46,11 +48,12 @@ export async function continueScan(
   const [items, remaining] = [[...scan.items], [...scan.remaining]];
   const isWanted = ({ prefix }: Range) =>
     folder === undefined || !prefix.includes("/", folder.length);
-  let { isLarge, requestCount } = scan;
+  let { isLarge, requestCount, revision } = scan;
   for (let bytes = 0; bytes < STEP_BYTES_MAX && isNeeded(); requestCount++) {
     const range = remaining.shift();
     if (range === undefined) break;
     const page = await client.page({ ...range, keysOnly: true, limit: KEYS_PER_REQUEST });
+    revision ??= page.revision;
     items.push(...page.items);
     bytes += Math.max(REQUEST_BYTES_MIN, JSON.stringify(page.items).length);
     if (page.next_cursor === null) continue;
@@ -58,7 +61,7 @@ export async function continueScan(
     remaining.push(...rangesAfter(range.prefix, page.items, page.next_cursor).filter(isWanted));
   }
   items.sort((one, other) => (one.key < other.key ? -1 : 1));
-  return { items, remaining, requestCount, isLarge };
+  return { items, remaining, requestCount, revision, isLarge };
 }
 
 /**

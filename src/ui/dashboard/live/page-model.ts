@@ -23,11 +23,13 @@ export interface StoredDraft {
   readonly name: Signal<string>;
   readonly value: Signal<EditableValue>;
   readonly ttl: Signal<TtlEdit>;
+  /** The value as it was last loaded or saved. If `value` differs, it has unsaved edits. */
+  readonly original: Signal<EditableValue>;
   /**
-   * The stored value when editing began. A save fails if the key has changed since. Null means
-   * either that the key is absent, or that it has not been read since it was opened or saved.
+   * The stored key when editing began. A save fails if the key has changed since. Null if it was
+   * absent, and undefined until a read finds the key after it was opened or saved.
    */
-  readonly base: Signal<KeyValue | null>;
+  readonly base: Signal<KeyValue | null | undefined>;
 }
 
 export class PageModel {

@@ -19,18 +19,18 @@ import { type KeyNames, useKeyNames } from "./use-key-names";
 import { type Leases, useLeases } from "./use-leases";
 
 const REFRESH_MS = 1_000;
-/** The average interval between the requests of a key scan that adds to the list of leases. */
+/** Before a key scan repeats, it waits this long for each request that it sent. */
 const EXTRA_SCAN_PACE_MS = 1_000;
-/** A key scan that is the only source can also use the requests that the list would send. */
+/** The wait is shorter if the view does not also poll the list of leases. */
 const SOLE_SCAN_PACE_MS = 350;
 
 export function CoordinationPanels() {
   const rights = usePage().cluster.rights.value;
   const mayListLeases = rights !== null && mayOperate(rights);
-  const turn = Math.floor(nowMs.value / REFRESH_MS);
+  const refreshTick = Math.floor(nowMs.value / REFRESH_MS);
 
   // A source is null while it is not used.
-  const leases = useLeases(mayListLeases, turn);
+  const leases = useLeases(mayListLeases, refreshTick);
   const keyScan = useKeyScanIfNeeded(leases);
   const failure = leases?.failure ?? keyScan?.failure ?? null;
   const hasUnreadLeases = Boolean(leases?.body?.stoppedAt);
@@ -52,7 +52,7 @@ export function CoordinationPanels() {
       <LocksPanel
         names={{ body: lockNames, failure }}
         isTruncated={hasUnreadLeases || hasUnreadKeys}
-        turn={turn}
+        turn={refreshTick}
       />
       <LeasesPanel keys={{ body: leasedKeys, failure }} leases={listedLeases}>
         {leases && <LeaseListStatus leases={leases} />}
@@ -72,7 +72,7 @@ function useKeyScanIfNeeded(leases: Leases | null): KeyNames | null {
   const isSoleSource = leases === null;
   const isNeeded = isSoleSource || leases.body?.items.some(hasUnlistedKeys);
   const paceMs = isSoleSource ? SOLE_SCAN_PACE_MS : EXTRA_SCAN_PACE_MS;
-  const keyScan = useKeyNames(isNeeded ? "" : null, { paceMs });
+  const keyScan = useKeyNames(isNeeded ? "" : null, { isAlwaysLive: true, paceMs });
   return isNeeded ? keyScan : null;
 }
 

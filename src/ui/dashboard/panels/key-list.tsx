@@ -24,7 +24,7 @@ import { useStoreVersion } from "./use-store-version";
 /** With at most this many keys, all folders start expanded. */
 const OPEN_KEYS_MAX = 30;
 const COUNT_POLL_MS = 5_000;
-const TYPING_PAUSE_MS = 250;
+const TYPING_PAUSE_MS = 500;
 
 interface KeyListProps {
   /** The list reloads when this changes. */
@@ -121,9 +121,10 @@ export function KeySearch({ generation, onOpen, text }: KeyListProps & { text: s
   // then, the matches come from the previous result.
   const isTyping = useIsTyping(text);
   const all = useKeyNames(hasAllByPrefix && !isTyping ? "" : null, { generation });
+  const otherKeys = hasAllByPrefix ? all.body?.items : undefined;
   const rows = useMemo(
-    () => foundRows([...(byPrefix.body?.items ?? []), ...(all.body?.items ?? [])], text),
-    [byPrefix.body, all.body, text],
+    () => foundRows([...(byPrefix.body?.items ?? []), ...(otherKeys ?? [])], text),
+    [byPrefix.body, otherKeys, text],
   );
   const names = hasAllByPrefix && byPrefix.failure === null ? all : byPrefix;
   const reload = () => {

@@ -1,6 +1,6 @@
 /** The view for searching, reading, setting and deleting keys. */
 import { type Signal, useSignal } from "@preact/signals";
-import { useLayoutEffect, useRef } from "preact/hooks";
+import { useLayoutEffect } from "preact/hooks";
 import type { ClientError } from "../../../client/index";
 import { formatCount } from "../view/formats";
 import { ancestorFolders } from "../view/key-tree";
@@ -18,21 +18,19 @@ export function KeysPanel() {
   const { cluster, route } = usePage();
   /** Kept here, because the editor is remounted after a new key is saved. */
   const outcome = useSignal<string | ClientError | null>(null);
+  const outcomeKey = useSignal("");
   /** Counts the creations and deletions on this page, which a large list must show at once. */
   const generation = useSignal(0);
   const { key } = route.value;
   const dismiss = () => {
     outcome.value = null;
   };
-  /** The key that `outcome` belongs to. Any other key dismisses it, also after Back or Forward. */
-  const outcomeKey = useRef(key);
+  // Opening another key dismisses the outcome, also with the browser's Back and Forward.
   useLayoutEffect(() => {
-    if (key !== outcomeKey.current) dismiss();
-    outcomeKey.current = key;
+    if (key !== outcomeKey.value) dismiss();
   }, [key]);
   const open = (wanted: string) => {
     dismiss();
-    outcomeKey.current = wanted;
     location.hash = keyHash(wanted);
   };
   const store = cluster.store.value;
@@ -50,6 +48,7 @@ export function KeysPanel() {
             open(wanted);
           }}
           outcome={outcome}
+          outcomeKey={outcomeKey}
         />
       </div>
     </Panel>

@@ -11,6 +11,8 @@ const OUTCOMES: Readonly<Record<string, string>> = {
 
 interface OutcomeProps {
   readonly of: Signal<string | ClientError | null>;
+  /** What the action was applied to, if the surroundings do not show that. */
+  readonly subject?: string | undefined;
   /** Sentences that replace the node's own description of an error. */
   readonly messages?: Partial<Record<ClientError["code"], string>>;
 }
@@ -20,13 +22,16 @@ function describe({ code, facts }: ClientError, messages: OutcomeProps["messages
   return `${message} ${OUTCOMES[facts.outcome ?? ""] ?? ""}`;
 }
 
-export function Outcome({ messages, of: outcome }: OutcomeProps) {
+export function Outcome({ messages, of: outcome, subject }: OutcomeProps) {
   const result = outcome.value;
   if (result === null) return null;
   const isProblem = typeof result !== "string";
   return (
     <p class="outcome" data-ok={String(!isProblem)} role={isProblem ? "alert" : "status"}>
-      <span>{isProblem ? describe(result, messages) : result}</span>
+      <span>
+        {subject !== undefined && `${subject}: `}
+        {isProblem ? describe(result, messages) : result}
+      </span>
       <button
         type="button"
         class="quiet"

@@ -16,8 +16,8 @@ export interface Leases extends ReadState<LeaseScan> {
   readonly loadMore: () => void;
 }
 
-/** Refreshes a few pages whenever `turn` changes. Returns null unless `isEnabled`. */
-export function useLeases(isEnabled: boolean, turn: number): Leases | null {
+/** Refreshes a few pages whenever `refreshTick` changes. Returns null unless `isEnabled`. */
+export function useLeases(isEnabled: boolean, refreshTick: number): Leases | null {
   const { cluster } = usePage();
   const pagesWanted = useSignal(PAGES_PER_STEP);
   const pagesMax = pagesWanted.value;
@@ -26,13 +26,14 @@ export function useLeases(isEnabled: boolean, turn: number): Leases | null {
 
   const refresh = (scan: LeaseScan) =>
     scanLeases(cluster.client().leases, scan, PAGES_PER_REFRESH, pagesMax);
-  /** Reads all pages between the previous limit and the new one. */
+  /** Reads all pages between the previous limit, which is 0 at first, and the new one. */
   const extend = (scan: LeaseScan) => {
     const next = scan.stoppedAt ?? scan.next;
-    return scanLeases(cluster.client().leases, { ...scan, next }, pagesMax, pagesMax);
+    const pageCount = pagesMax - next.page;
+    return scanLeases(cluster.client().leases, { ...scan, next }, pageCount, pagesMax);
   };
 
-  const reading = useRead(isEnabled ? `leases ${pagesMax}` : null, turn, async () => {
+  const reading = useRead(isEnabled ? `leases ${pagesMax}` : null, refreshTick, async () => {
     const previous = latest.current;
     const isLimitRaised = pagesMax > previous.pagesMax;
     const scan = isLimitRaised ? await extend(previous.scan) : await refresh(previous.scan);

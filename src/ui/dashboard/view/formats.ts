@@ -74,12 +74,9 @@ const escapeCharacter = (character: string): string =>
 export const escapeInvisible = (text: string): string =>
   text.replaceAll(INVISIBLE, escapeCharacter);
 
-/** Also escapes trailing spaces, which would make two keys look the same. */
-export function escapeKey(key: string): string {
-  const trimmed = key.trimEnd();
-  const spaces = [...key.slice(trimmed.length)];
-  return escapeInvisible(trimmed) + spaces.map(escapeCharacter).join("");
-}
+/** Also escapes a space at either end, which would make two keys look the same. */
+export const escapeKey = (key: string): string =>
+  escapeInvisible(key).replaceAll(/^\s|\s$/g, escapeCharacter);
 
 /** A key as the page shows it. */
 export const keyTitle = (item: { readonly key: string; readonly key_encoding?: "base64" }) =>

@@ -73,6 +73,6 @@ test("truncates a long list of names and counts the rest", () => {
   expect(formatNameList([], 2)).toBe("2 not shown");
 });
 
-test("only the trailing spaces of a key are escaped", () => {
-  expect(escapeKey("a b\t/c \u00a0\n")).toBe("a b\\t/c\\u0020\\u00a0\\n");
+test("a space is escaped only at either end of a key", () => {
+  expect(escapeKey(" a b\t/c\u00a0")).toBe("\\u0020a b\\t/c\\u00a0");
 });
