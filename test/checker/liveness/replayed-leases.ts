@@ -77,6 +77,8 @@ function grantLeases(run: Run, nodes: Nodes, progressMs: number) {
       await client.snapshot();
       abandoned.push(leaseId(BigInt((await client.leases.grant(TTL_MS)).lease)));
       const { lease } = await client.leases.grant(TTL_MS);
+      // A lock gets no grace, which would otherwise hide a TTL that runs during the replay.
+      await client.set(`replayed/${BigInt(lease).toString(16)}`, "held", { lease });
       renewed.set(leaseId(BigInt(lease)), `the client of nodes ${own.map(({ id }) => id)}`);
       for (;;) {
         const isRenewed = await client.leases.renew(lease).catch(run.programs.tolerate);
