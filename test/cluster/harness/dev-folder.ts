@@ -19,7 +19,8 @@ export class DevFolder {
   constructor() {
     mkdirSync(join(this.path, "scripts"));
     // The build script is missing, so a command fails if it tries to build the package.
-    for (const name of ["dist", "node_modules", "package.json", "scripts/procfile.sh"]) {
+    const scripts = ["scripts/prepare.sh", "scripts/procfile.sh"];
+    for (const name of ["dist", "node_modules", "package.json", ...scripts]) {
       symlinkSync(join(projectRoot, name), join(this.path, name));
     }
     const source = EXECUTABLE === LAUNCHER ? join(projectRoot, "src") : this.#installBinary();
