@@ -268,9 +268,10 @@ const SETS = "sets, 64 callers";
 
 /** The table of the main README. Each row is a rate or a time, and has one peer. */
 export const SUMMARY_ROWS: readonly Row[] = [
-  summaryRow("Failover after the leader is killed", "leader killed", "failoverMs"),
+  summaryRow("Failover: the leader's process is killed", "leader killed", "failoverMs"),
+  summaryRow("Failover: the leader freezes", "leader frozen", "failoverMs"),
   summaryRow("Writes, 64 callers, usual clients", SETS, "perSecond"),
-  summaryRow("Writes, 64 callers, etcd's client for both", SETS, "perSecond", ETCD3),
+  summaryRow("Writes, 64 callers, etcd's client, batched by hand", SETS, "perSecond", GATHERED),
   summaryRow("Single node: restart with a million keys", MILLION_KEYS_RESTART, "failoverMs"),
   summaryRow("3,000 simulated clients resume their watches", "a resume after a gap", "reachMs"),
   summaryRow("2,000 simulated clients with TLS: full restart", "TLS, full restart", "servedMs"),

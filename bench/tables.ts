@@ -80,6 +80,16 @@ function formatTotal(samples: readonly Sample[], row: Row, column: Column): stri
   return values.length === 0 ? "" : `${values.reduce((sum, value) => sum + value)}`;
 }
 
+/** Counts are summed, because a median would hide rare events, and zero has no ratio. */
+const isCount = ({ metric }: Row): boolean => metric === "elections" || metric === "leasesLost";
+
+function formatFigure(samples: readonly Sample[], row: Row, column: Column): string {
+  if (isCount(row)) return formatTotal(samples, row, column);
+  // A maximum depends on single events, such as a late garbage collection.
+  const isMaximum = row.metric === "peakMiB" || row.metric === "readMsMax";
+  return (isMaximum ? formatRange : formatMedian)(samples, row, column);
+}
+
 /** Returns the cells of each row that has been measured on Balsa and on `peer`. */
 function formatRows(
   samples: readonly Sample[],
@@ -87,24 +97,22 @@ function formatRows(
   peer: Column,
 ): readonly string[][] {
   return rows.flatMap((row) => {
-    const ratios = KINDS.map((kind) => pairedRatio(samples, row, kind, peer));
-    if (ratios.every((ratio) => ratio === null)) return [];
-    // A median would hide rare events, and a count of zero has no ratio.
-    if (row.metric === "elections" || row.metric === "leasesLost") {
-      return [[row.label, ...[...KINDS, peer].map((column) => formatTotal(samples, row, column))]];
-    }
-    // A maximum depends on single events, such as a late garbage collection.
-    const isMaximum = row.metric === "peakMiB" || row.metric === "readMsMax";
-    const format = isMaximum ? formatRange : formatMedian;
-    const figures = [...KINDS, peer].map((column) => format(samples, row, column));
-    return [[row.label, ...figures, ...ratios.map((ratio) => (ratio ? formatRatio(ratio) : ""))]];
+    if (KINDS.every((kind) => pairedRatio(samples, row, kind, peer) === null)) return [];
+    const figure = (column: Column): string => formatFigure(samples, row, column);
+    const ratio = (kind: Column): string => {
+      const paired = pairedRatio(samples, row, kind, peer);
+      return paired === null || isCount(row) ? "" : formatRatio(paired);
+    };
+    return [
+      [row.label, figure("Balsa"), figure(peer), ratio("Balsa"), figure("native"), ratio("native")],
+    ];
   });
 }
 
 /** Gives each peer that has cells its own table, because one table for all would be too wide. */
 function formatByPeer(cellsOf: (peer: Column) => readonly string[][]): string {
   return PEERS.flatMap((peer) => {
-    const heads = ["", ...KINDS, peer, ...KINDS.map((kind) => `${kind} ÷ ${peer}`)];
+    const heads = ["", "Balsa", peer, `Balsa ÷ ${peer}`, "native", `native ÷ ${peer}`];
     const cells = cellsOf(peer);
     return cells.length === 0 ? [] : markdownTable(heads, cells);
   }).join("\n\n");
@@ -129,10 +137,18 @@ const invert = ({ high, low, median }: Ratio): Ratio => ({
   high: 1 / low,
 });
 
-/** Names a winner only if it won every round. */
+/** Names a winner without qualification only if it won every round. */
 function formatSpeed(speed: Ratio): string {
-  const word = speed.low > 1 ? "**faster**" : speed.high < 1 ? "**slower**" : "similar";
-  return `${word}, ${formatRatio(speed)}`;
+  const direction = speed.median > 1 ? "faster" : "slower";
+  const isUnanimous = speed.low > 1 || speed.high < 1;
+  return `${isUnanimous ? `**${direction}**` : `mostly ${direction}`}, ${formatRatio(speed)}`;
+}
+
+/** Includes the lost leases of a load that counts them, because a time alone would hide them. */
+function formatSummaryFigure(samples: readonly Sample[], row: Row, column: Column): string {
+  const figure = formatMedian(samples, row, column) + (row.metric === "perSecond" ? "/s" : "");
+  const lost = formatTotal(samples, { ...row, metric: "leasesLost" }, column);
+  return lost === "" ? figure : `${figure} (leases lost: ${lost})`;
 }
 
 /** Formats rates and times in one direction: above 1, Balsa is faster. */
@@ -141,7 +157,7 @@ export function formatSummary(samples: readonly Sample[], rows: readonly Row[]):
     const ratio = pairedRatio(samples, row, "Balsa", peer);
     if (ratio === null) return [];
     const isRate = row.metric === "perSecond";
-    const figure = (column: Column) => formatMedian(samples, row, column) + (isRate ? "/s" : "");
+    const figure = (column: Column): string => formatSummaryFigure(samples, row, column);
     const speed = formatSpeed(isRate ? ratio : invert(ratio));
     return [[row.label, speed, `${figure("Balsa")}; ${peer} ${figure(peer)}`]];
   };

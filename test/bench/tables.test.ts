@@ -34,7 +34,7 @@ test.each([
   expect(formatTable(samples, [{ ...row, metric }])).toContain(cells);
 });
 
-test("the summary has one direction, and names a winner only if it won every round", () => {
+test("the summary has one direction, and qualifies a winner that lost a round", () => {
   const cells = (samples: readonly Sample[], metric: Row["metric"]) => {
     const renamed = samples.map((one) => ({
       ...one,
@@ -52,7 +52,19 @@ test("the summary has one direction, and names a winner only if it won every rou
     "**slower**, 0.50× (0.25–0.80)",
     "4,000 ms; etcd 1,000 ms",
   ]);
-  expect(cells(run(2, 4, 0.9), "perSecond")[0]).toStartWith("similar");
+  expect(cells(run(2, 4, 0.9), "perSecond")[0]).toStartWith("mostly faster");
+  expect(cells(run(0.5, 0.6, 1.1), "perSecond")[0]).toStartWith("mostly slower");
+});
+
+test("the summary shows the lost leases of all passes beside a time", () => {
+  const restarts = (system: SystemName, servedMs: number, losses: readonly number[]): Sample[] =>
+    losses.map((leasesLost, pass) => {
+      return { load, system, pass, round: 0, metrics: { servedMs, leasesLost } };
+    });
+  const samples = [...restarts("balsa", 400, [0, 7, 0]), ...restarts("etcd", 100, [0, 0, 0])];
+  expect(formatSummary(samples, [{ ...row, metric: "servedMs" }])).toEndWith(
+    "| 400 ms (leases lost: 7); etcd 100 ms (leases lost: 0) |",
+  );
 });
 
 const bothKinds = (native: number): Sample[] => [
@@ -63,13 +75,13 @@ const bothKinds = (native: number): Sample[] => [
 
 test("shows both kinds of Balsa, in one table for each peer", () => {
   expect(formatTable([...bothKinds(400), ...rates("redis", [500])], [row]).split("\n")).toEqual([
-    "|      | Balsa | native | etcd | Balsa ÷ etcd | native ÷ etcd |",
-    "| ---- | ----: | -----: | ---: | -----------: | ------------: |",
-    "| sets |   100 |    400 |  200 |        0.50× |         2.00× |",
+    "|      | Balsa | etcd | Balsa ÷ etcd | native | native ÷ etcd |",
+    "| ---- | ----: | ---: | -----------: | -----: | ------------: |",
+    "| sets |   100 |  200 |        0.50× |    400 |         2.00× |",
     "",
-    "|      | Balsa | native | Redis | Balsa ÷ Redis | native ÷ Redis |",
-    "| ---- | ----: | -----: | ----: | ------------: | -------------: |",
-    "| sets |   100 |    400 |   500 |         0.20× |          0.80× |",
+    "|      | Balsa | Redis | Balsa ÷ Redis | native | native ÷ Redis |",
+    "| ---- | ----: | ----: | ------------: | -----: | -------------: |",
+    "| sets |   100 |   500 |         0.20× |    400 |          0.80× |",
   ]);
 });
 
