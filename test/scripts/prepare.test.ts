@@ -11,5 +11,5 @@ test.each([
   await using folder = new DevFolder();
   await folder.run("rm dist && mkdir dist && touch dist/commit");
   await folder.run("echo 'echo built' >scripts/bun.sh && chmod +x scripts/bun.sh");
-  expect(await folder.run(`${variables}; ${scripts.prepare}`)).toBe(output);
+  expect(await folder.run(`${variables} ${scripts.prepare}`)).toBe(output);
 });
