@@ -10,7 +10,10 @@ export function labelLine(id: number, line: string): string {
   return `${colour}${name}\u001b[0m ${shortLine(line, columns - name.length - 1)}\n`;
 }
 
-/** Shortens a log line to its time and message, truncated to `columns`. */
+/**
+ * Shortens a log line to its time and message, truncated to `columns` if that is positive. A
+ * terminal of unknown size reports a width of 0.
+ */
 export function shortLine(line: string, columns: number): string {
   const [, time, level, message] = /^(\S+T\S+Z) (\w+) +node=\d+ (.*)$/.exec(line) ?? [];
   if (time === undefined || message === undefined) return line;
@@ -18,5 +21,5 @@ export function shortLine(line: string, columns: number): string {
   // Warnings are not truncated, because they end with advice for the operator.
   if (level !== "info") return `${clock} ${level}: ${message}`;
   const text = `${clock} ${message.split(" | ", 1)[0]}`;
-  return text.length > columns ? `${text.slice(0, columns - 1)}…` : text;
+  return columns > 0 && text.length > columns ? `${text.slice(0, columns - 1)}…` : text;
 }

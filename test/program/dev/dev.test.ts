@@ -74,3 +74,8 @@ test("a port in use is distinguished from an unusable port", () => {
   expect(probe(server.port)).toBe(server.port);
   expect(() => probe(66_000)).toThrow("cannot listen on port 66000");
 });
+
+test.each([0, -3])("a log line is not truncated to a width of %d", (columns) => {
+  const line = "2027-01-01T00:00:00.000Z info  node=1 leader of term 4";
+  expect(shortLine(line, columns)).toEndWith(" leader of term 4");
+});
