@@ -197,8 +197,8 @@ const newestOfOthers = <Backup extends ListedBackup>(all: readonly Backup[], own
  * other clusters' backups, so the names show the order of clusters even if their clocks differ.
  */
 export function timeOfNext(all: readonly ListedBackup[], own: string, nowWallMs: number): number {
-  const ahead = newestOfOthers(all, own).filter(({ wallMs }) => wallMs > nowWallMs);
-  return Math.max(toWholeSeconds(nowWallMs), ...ahead.map(({ wallMs }) => wallMs + 1000));
+  const others = newestOfOthers(all, own);
+  return Math.max(toWholeSeconds(nowWallMs), ...others.map(({ wallMs }) => wallMs + 1000));
 }
 
 const findLastBefore = (all: readonly ListedBackup[], cluster: string, { wallMs }: StoredBackup) =>

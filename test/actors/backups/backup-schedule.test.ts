@@ -205,6 +205,14 @@ test("a cluster follows one whose clock was ahead, and its metrics use its own",
   expect([metric("age_seconds"), metric("last_success_timestamp_seconds")]).toEqual([5, 10.25]);
 });
 
+test("a cluster follows one whose last backup is from the same second", async () => {
+  const { runUntil, scheduler, state } = scheduling();
+  state.names.push("balsa-old-01-000001-19700101T000000Z-r90-i90.backup");
+  await runUntil(750);
+  expect(findAllBackups(state.names).map(({ cluster }) => cluster)).toEqual(["c", "old"]);
+  expect(scheduler.problem()).toBeNull();
+});
+
 test("a state behind the newest backup starts a series, which leaves the others alone", () => {
   const after = (newest, revision: number, lastIndex: number) =>
     nextBackup("balsa-c-", newest, { revision, lastIndex }, 0);
