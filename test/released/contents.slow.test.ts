@@ -205,6 +205,7 @@ const NAMED_CLUSTER_IDS = [
   ["b1bc7a9", "0cd9645c86deb619a8df29a5a26e31fb"],
   ["0270790", "7b4ebf49f558228129da9b85e41a7141"],
   ["00b3146", "99bf2ca9fae59744c1c70617e6146123"],
+  ["9db5eb1", "bee39bab83b243caddb46f7c4268a93b"],
 ] as const;
 const NAMED_MEMBERS = { ids: { a: 1, b: 4, c: 3 }, removed: [2] };
 const NAMED_ITEMS = [

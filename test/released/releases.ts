@@ -14,6 +14,7 @@ export const RELEASES = [
   "b1bc7a9",
   "0270790",
   "00b3146",
+  "9db5eb1",
 ] as const;
 export type Release = (typeof RELEASES)[number];
 
