@@ -4,7 +4,7 @@ import { availableParallelism } from "node:os";
 import { join } from "node:path";
 import { attempt } from "../../test/checker/attempt";
 import { drawScenario } from "../../test/checker/draw-scenario";
-import { EXEMPTIONS } from "../../test/checker/exemptions";
+import { EXEMPTIONS, skipsLiveness } from "../../test/checker/exemptions";
 import { markNames } from "../../test/checker/marks";
 import { writeScenario } from "../../test/checker/scenario-file";
 import { shrink } from "../../test/checker/shrink";
@@ -115,7 +115,7 @@ function summarize(results: readonly SeedResult[], elapsedS: number): void {
   const runsWith = (name: string) => results.filter((one) => one.exemptions.includes(name)).length;
   const used = Object.keys(EXEMPTIONS).map((name) => `${name} ${runsWith(name)}`);
   console.log(`exemptions: ${used.join(", ")}`);
-  const skipped = runsWith("noQuorum");
+  const skipped = results.filter(({ exemptions }) => skipsLiveness(exemptions)).length;
   const percent = ((100 * skipped) / Math.max(1, results.length)).toFixed(1);
   console.log(`liveness skipped: ${skipped} of ${results.length} runs (${percent}%)`);
 }

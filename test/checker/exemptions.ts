@@ -34,8 +34,10 @@ export const EXEMPTIONS = {
   corruptNode: "Corrupt memory before it is detected",
   /** A wrong result of such a node counts as a lost response, also if a follower passes it on. */
   corruptResult: "Corrupt memory before it is detected",
-  /** Only safety is checked if no quorum of intact nodes remains. */
+  /** Only safety is checked if no majority of the voters is intact and can connect. */
   noQuorum: "Progress without a quorum",
+  /** Only safety is checked if every intact majority needs a founder whose disk is not bound. */
+  lateFounders: "Votes of late founders",
   /** Only safety and recovery are checked if every healthy majority needs a voter that is slow. */
   slowMajority: "Progress on very slow disks and links",
   /** Two nodes that have no current address of each other do not count for the same quorum. */
@@ -46,6 +48,10 @@ export const EXEMPTIONS = {
   lateRetry: "Retries after the retention period",
 } as const;
 export type Exemption = keyof typeof EXEMPTIONS;
+
+/** Whether a run that has used these exemptions had no liveness phase. */
+export const skipsLiveness = (used: Iterable<string>): boolean =>
+  [...used].some((name) => name === "noQuorum" || name === "lateFounders");
 
 /**
  * The errors with which a node may stop after each fault, as docs/operations/recovery.md specifies

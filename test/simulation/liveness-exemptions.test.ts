@@ -1,8 +1,10 @@
-/** Shows that each exemption from the liveness checks is necessary. */
+/** Shows that each exemption from the liveness checks is necessary, and none is implicit. */
 import { describe, expect, test } from "bun:test";
 import type { SimulatedNode } from "../../src/simulation/node/node";
+import { partition } from "../checker/actions/partition";
 import { newestSegment } from "../checker/invariants/stored-log";
-import { coreOf } from "../checker/liveness/core";
+import { coreOf, exemptMissingCore } from "../checker/liveness/core";
+import { addLearner } from "../checker/mutants/growing";
 import { playScript, type Stage } from "../checker/mutants/script";
 import { inspect } from "../support/inspect";
 
@@ -91,6 +93,46 @@ test("empty founders wait for a non-voting node's log until it is removed", () =
     kit.boot(first);
     kit.until(() => kit.isAgreed);
   }, withoutLevels));
+
+test("a founder that starts late completes no majority, and has its own exemption", () =>
+  play(({ kit, run }) => {
+    kit.kill(3);
+    const lost = kit.leader();
+    kit.set("key", "1").wait();
+    kit.run(1000);
+    run.allowForgetting(lost, "anything");
+    kit.kill(lost);
+    kit.boot(3);
+    kit.run(60_000);
+    expect(run.cluster.leader()).toBeNull();
+    expect(coreOf(run)).toEqual([]);
+    exemptMissingCore(run);
+    expect(run.exemptions.used).toContain("lateFounders");
+    expect(run.exemptions.used).not.toContain("noQuorum");
+  }));
+
+test("the learner, not another voter, completes the core for a pending promotion", () =>
+  play(({ kit, run }) => {
+    const learner = addLearner(kit);
+    const leader = kit.leader();
+    const [follower] = kit.others(leader, learner);
+    kit.isolate(leader);
+    kit.promote(learner, { on: leader });
+    kit.until(() => run.globalState.pendingOf([leader]).length > 0);
+    const core = coreOf(run, [leader.host, follower.host]);
+    expect(core.map(({ id }) => id).sort()).toEqual([leader.id, follower.id, learner.id].sort());
+  }));
+
+test("a partition can isolate a leader that was added by ID", () =>
+  play(({ kit, run }) => {
+    const added = addLearner(kit);
+    kit.promote(added).wait();
+    kit.transfer(added).wait();
+    const drawn = partition.draw(run.cluster.random, { setup: { nodes: 3, churn: true } });
+    partition.perform(run, { ...drawn, shape: "isolateLeader" }, 1);
+    for (const { host } of kit.others(added))
+      expect(run.cluster.network.isCut(added.host, host)).toBe(true);
+  }));
 
 describe("a disk is wiped only if most founders know its previous ID", () => {
   test("not while a founder has no log", () =>

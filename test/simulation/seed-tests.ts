@@ -2,6 +2,7 @@
 import { expect, test } from "bun:test";
 import { InvariantViolation } from "../../src/simulation/runtime/violation";
 import { drawScenario } from "../checker/draw-scenario";
+import { skipsLiveness } from "../checker/exemptions";
 import { Run } from "../checker/run";
 import { shareOf } from "../support/shares";
 
@@ -35,8 +36,8 @@ export function testSeeds(seeds: readonly string[], testFile: string): void {
       expect(run.clients.ends).not.toBeEmpty();
       // Faults can destroy the quorum for good, even before the first commit.
       const { used } = run.exemptions;
-      if (used.has("noQuorum")) skipped.push(seed);
-      if (used.has("noQuorum") || used.has("fullQuota")) return;
+      if (skipsLiveness(used)) skipped.push(seed);
+      if (skipsLiveness(used) || used.has("fullQuota")) return;
       expect(run.ttlClients.ttlCount).toBePositive();
       expect(run.ttlClients.incrementCount).toBePositive();
       expect(run.transactors.commitCount).toBePositive();

@@ -1,4 +1,5 @@
 import { type NodeId, nodeId } from "../../../src/model/types";
+import { NODES_MAX } from "../../../src/simulation/cluster/cluster";
 import type { Seeded } from "../../../src/simulation/runtime/seeded";
 import type { Run } from "../run";
 import { type ActionKind, hostCount } from "../scenario";
@@ -10,6 +11,8 @@ interface Params {
   readonly shape: Shape;
   /** A random order of the nodes, from which the groups are taken. */
   readonly order: readonly number[];
+  /** Where the nodes that have been added by ID are inserted into `order`, one after another. */
+  readonly addedPositions?: readonly number[];
   readonly ms: number;
 }
 
@@ -17,13 +20,24 @@ interface Params {
 export const partition: ActionKind<Params> = {
   name: "partition",
   group: "fault",
-  draw: (random: Seeded, { setup }) => ({
-    shape: random.pick(shapes),
-    order: random.shuffled(Array.from({ length: hostCount(setup) }, (_, position) => position + 1)),
-    ms: Math.round(random.exponential(random.pick([200, 1000, 4000]))),
-  }),
-  perform(run, { shape, order, ms }) {
+  draw(random: Seeded, { setup }) {
+    const hosts = hostCount(setup);
+    const shape = random.pick(shapes);
+    const order = random.shuffled(Array.from({ length: hosts }, (_, position) => position + 1));
+    const ms = Math.round(random.exponential(random.pick([200, 1000, 4000])));
+    if (!setup.churn) return { shape, order, ms };
+    const positions = random.fork(`added to ${order} for ${ms} ms`);
+    const addedPositions = Array.from({ length: NODES_MAX - hosts }, (_, earlier) =>
+      positions.whole(0, hosts + earlier),
+    );
+    return { shape, order, addedPositions, ms };
+  },
+  perform(run, { shape, order, addedPositions = [], ms }) {
     const ids = order.map(nodeId);
+    for (const position of addedPositions) {
+      const added = run.cluster.nodes[ids.length];
+      if (added) ids.splice(position, 0, added.host);
+    }
     run.cluster.network.heal();
     for (const [a, b] of cutsOf(run, shape, ids)) run.cluster.network.cut(a, b);
     run.later(ms, () => run.cluster.network.heal());

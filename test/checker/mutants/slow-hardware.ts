@@ -10,10 +10,10 @@ import { RetryState } from "../../../src/client/calls/retry-state";
 import { Leases } from "../../../src/client/coordination/leases";
 import { Lease } from "../../../src/client/coordination/renewed-lease";
 import { TIMEOUT_MS_DEFAULT } from "../../../src/client/model/limits";
-import { updated } from "../../../src/machines/raft/context";
+import { hasCommittedInTerm, updated } from "../../../src/machines/raft/context";
 import { hasVoteQuorum } from "../../../src/machines/raft/election";
 import { receiveEntries } from "../../../src/machines/raft/follower";
-import { countBytesAsContact, hasCommittedInTerm } from "../../../src/machines/raft/leader";
+import { countBytesAsContact } from "../../../src/machines/raft/leader";
 import { hasHeardQuorum } from "../../../src/machines/raft/leadership";
 import { advanceCatchUp } from "../../../src/machines/raft/membership";
 import {

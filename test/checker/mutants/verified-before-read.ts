@@ -1,4 +1,5 @@
-import { hasCommittedInTerm, requestRead } from "../../../src/machines/raft/leader";
+import { hasCommittedInTerm } from "../../../src/machines/raft/context";
+import { requestRead } from "../../../src/machines/raft/leader";
 import { LOG_ORDER } from "../check-names";
 import { type Mutant, ruleOn } from "./mutant";
 
