@@ -76,7 +76,7 @@ export class Cluster {
   }
 
   /** Creates a node with an empty directory, ready to join. Clients do not use it yet. */
-  newcomer(id: number, flags: readonly string[] = []): NodeProcess {
+  newcomer(id: number, flags: readonly string[] = [], version?: string): NodeProcess {
     const members = this.running.map(({ apiPort }) => `127.0.0.1:${apiPort}`);
     const node = new NodeProcess({
       id,
@@ -87,6 +87,7 @@ export class Cluster {
       logFile: join(this.folder, `${id}.log`),
       flags: ["--join", members.join(","), ...flags],
       wrapper: [],
+      version,
     });
     this.everyone.push(node);
     return node;
