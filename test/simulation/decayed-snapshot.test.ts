@@ -1,6 +1,7 @@
 /** A leader replaces a snapshot that has decayed on its disk, and the follower catches up. */
 import { expect, test } from "bun:test";
 import { NO_SPACE_DELAY_MS_MIN } from "../../src/machines/snapshots/snapshotter-setup";
+import { simulate } from "../../src/simulation";
 import { snapshotName } from "../../src/store/snapshots/snapshot-file";
 import { PROGRESS } from "../checker/check-names";
 import { leaveBehind } from "../checker/mutants/lagging";
@@ -76,3 +77,24 @@ test("after a full disk, the leader retries without waiting for the snapshot int
     expect(leader.disk.has(name) && leader.disk.file(name) === damaged).toBe(false);
     catchUp();
   }));
+
+test.each([10, 900_000])(
+  "a request rewrites an idle node's snapshot only if it is damaged (values of %i bytes)",
+  (bytes) => {
+    const sim = simulate({ seed: 1, nodes: 1, storeLimits: { compressesSnapshots: false } });
+    const node = sim.leader();
+    for (const key of "abc") sim.set(key, key.repeat(bytes)).wait();
+    sim.run(500);
+    const info = sim.takeSnapshot(node).wait();
+    const file = () => node.disk.file(snapshotName(info));
+    const original = file();
+    const intact = Bun.hash(original.read(0, info.byteLength));
+    sim.takeSnapshot(node).wait();
+    expect(file() === original).toBe(true);
+
+    original.flipBit(info.byteLength - 90, 0);
+    const requests = [sim.takeSnapshot(node), sim.takeSnapshot(node)];
+    expect(requests.map((request) => request.wait())).toEqual([info, info]);
+    expect(Bun.hash(file().read(0, info.byteLength))).toBe(intact);
+  },
+);
