@@ -62,10 +62,10 @@ test("a member without data draws no conclusion if there are nodes that it does 
   expect(find("erased wiped wiped down down", 3)).toBeNull();
 });
 
-test("the advice is a restore if no node has data, and names --force for damaged data", () => {
+test("the advice is a restore if no node has data, and otherwise begins with a comparison", () => {
   const advice = (states: string) => describeLostMajority(find(states));
   expect(advice("erased wiped wiped")).toContain("balsa restore");
   expect(advice("erased wiped wiped")).not.toContain("balsa recover");
-  expect(advice("truncated wiped wiped")).toContain("--force");
-  expect(advice("erased member wiped")).not.toContain("--force");
+  expect(advice("truncated wiped wiped")).toContain("if a backup has more");
+  expect(advice("erased member wiped")).toMatch(/previews.*even damaged.*balsa salvage.*--yes/);
 });

@@ -12,6 +12,7 @@ import { eventually } from "../cluster/harness/deadline";
 import { NamedNodes } from "../cluster/harness/named-nodes";
 import { freePort } from "../cluster/harness/ports";
 import { EVENT_MS_MAX } from "../support/timeouts";
+import { BACKUPS } from "./backups";
 import { RELEASES, unpack } from "./releases";
 
 interface Request {
@@ -233,10 +234,10 @@ describe.each(RELEASES.slice(1))("the data of %s", (release) => {
     });
   });
 
-  test("the backup restores everything but history and cached results", async () => {
+  test.each(BACKUPS)("%s restores everything but history and cached results", async (_, find) => {
     using data = await unpack<Expected>(release);
     const { expected, folder } = data;
-    const flags = ["--restore", join(folder, "backup.balsa")];
+    const flags = ["--restore", await find(folder)];
     await withNodes(expected, { size: 1, flags }, async ([node]) => {
       await expectKeysLeasesAndLocks(node);
       await expectTtlsAndQueues(node);

@@ -14,6 +14,7 @@ import { lead, membersBy } from "../cluster/harness/members";
 import { NodeProcess } from "../cluster/harness/node-process";
 import { freePort } from "../cluster/harness/ports";
 import { EVENT_MS_MAX } from "../support/timeouts";
+import { BACKUPS } from "./backups";
 import { unpack } from "./releases";
 
 interface Expected {
@@ -191,10 +192,11 @@ test("replaying the whole log gives the same state as starting from a snapshot",
   });
 });
 
-test("restoring the backup creates a cluster with every key at its revision", async () => {
+test.each(BACKUPS)("%s restores every key at its revision", async (_, find) => {
+  using copy = await unpack("30e57bf");
   const cluster = ["--cluster", `1=127.0.0.1:${freePort()}`];
-  const flags = [...cluster, "--restore", join(folder, "backup.balsa")];
-  await withNode({ id: 1, data: join(folder, "restored"), flags }, async (client) => {
+  const flags = [...cluster, "--restore", await find(copy.folder)];
+  await withNode({ id: 1, data: join(copy.folder, "restored"), flags }, async (client) => {
     expect(await collectItems(client)).toEqual([...expected.items]);
     const next = await client.set("next", 1);
     expect(next.ok && next.body.revision).toBeGreaterThan(expected.revision + RESTORED_STEP);

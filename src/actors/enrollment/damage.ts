@@ -17,7 +17,7 @@ import {
   recentReplacements,
   SELF_REPLACEMENTS_MAX,
 } from "../../store/directory/damage-records";
-import { adviceToRecover, RESTORE_A_BACKUP } from "../../store/directory/data-files";
+import { adviceToSalvage } from "../../store/directory/data-files";
 import { IDENTITY_FILE, readIdentity, type StoredIdentity } from "../../store/directory/identity";
 import type { FileSystem } from "../../store/ports";
 import type { Logger } from "../runtime/logger";
@@ -67,8 +67,7 @@ export function prepareReplacement(
     }
     const { clusterId = null, diskId } = readIntactIdentity(files) ?? {};
     prepareDamageRecord(files);
-    const lastResort =
-      clusterId === null ? RESTORE_A_BACKUP : adviceToRecover(files.describe(IDENTITY_FILE));
+    const lastResort = adviceToSalvage(files.describe(IDENTITY_FILE));
     return { clusterId, diskId, lastResort, cause: `${error.code}: ${error.message}`, isOutdated };
   } catch (failure) {
     return decline(`its data directory cannot be used: ${failure}`);

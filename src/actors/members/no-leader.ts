@@ -48,11 +48,11 @@ export function explainNoLeader(node: LeaderlessNode): string {
   return [`${activity}: ${votes}`, ...missing].join("; ");
 }
 
-/** `balsa recover` refuses a node that has no entries left. */
+/** Nothing can be salvaged from a node that has no entries left. */
 function adviseOnLostEntries(voters: number, hasData: boolean): string {
   if (voters > 1) return RECOVER_OR_RESTORE;
-  const restore = "no other voter has them, so restore a backup";
-  return hasData ? `${restore}, or stop it and run \`balsa recover\`` : restore;
+  const restore = "no other voter has them, so put back any missing log file, or restore a backup";
+  return hasData ? `${restore}, or stop it and run \`balsa salvage\`` : restore;
 }
 
 /** Explains why the running node knows no leader. */

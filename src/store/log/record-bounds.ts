@@ -6,8 +6,8 @@ import { crc32 } from "../../base/crc32";
 import { ByteReader, MalformedError, viewOf } from "../../codec/byte-reader";
 import { RECORD_HEADER_BYTES } from "../../codec/byte-writer";
 import { readConfiguration } from "../../codec/configurations";
-import { COMMAND_OVERHEAD_BYTES } from "../../codec/entries";
-import { impliedHeaderLength } from "./segment-format";
+import { COMMAND_OVERHEAD_BYTES, ENTRY_PREFIX } from "../../codec/entries";
+import { BATCH_MAGIC, impliedHeaderLength } from "./segment-format";
 
 /** Offsets in the payload of an entry. A command's body is a marker, a length and the command. */
 const COMMAND_OFFSET = COMMAND_OVERHEAD_BYTES - RECORD_HEADER_BYTES;
@@ -34,6 +34,29 @@ export function proveRecordEnd(reader: ByteReader, offset: number): number | nul
   if (stated <= BODY_OFFSET || stated > rest.length) return null;
   for (const payload of corrections(new Uint8Array(rest.subarray(0, stated)))) {
     if (matches(payload)) return start + stated;
+  }
+  return null;
+}
+
+/** Like `proveRecordEnd`, but computes no checksum, so both lengths must be intact. */
+export function confirmRecordEnd(reader: ByteReader, offset: number): number | null {
+  const start = offset + RECORD_HEADER_BYTES;
+  const rest = reader.bytes.subarray(start);
+  if (rest.length <= BODY_OFFSET) return null;
+  const stated = reader.view.getUint32(offset);
+  if (stated <= BODY_OFFSET || stated > rest.length) return null;
+  for (const length of impliedLengths(rest)) {
+    if (length === stated) return start + length;
+  }
+  return null;
+}
+
+/** Searches for bytes that begin like a header or an entry. They may be part of a value. */
+export function findRecordStart(reader: ByteReader, start: number, end: number): number | null {
+  const last = Math.min(end, reader.bytes.length - RECORD_HEADER_BYTES - BODY_OFFSET);
+  for (let offset = start; offset < last; offset++) {
+    const prefix = reader.view.getInt32(offset + RECORD_HEADER_BYTES);
+    if (prefix === BATCH_MAGIC || prefix >>> 8 === ENTRY_PREFIX) return offset;
   }
   return null;
 }

@@ -30,7 +30,7 @@ const FORMAT = { magic: "BALSALOG", version: 2 } as const;
  * "HEAD" and "BTCH". No entry starts with them, so recovery can search for them after corruption.
  */
 const HEAD_MAGIC = 0x48_45_41_44;
-const BATCH_MAGIC = 0x42_54_43_48;
+export const BATCH_MAGIC = 0x42_54_43_48;
 const HEAD_PAYLOAD_BYTES = 24;
 const BATCH_PAYLOAD_BYTES = 40;
 
@@ -142,6 +142,8 @@ export function* findBatchHeaders(reader: ByteReader, offset: number): Generator
     if (at === -1 || at + 4 > bytes.length) return;
     const start = at - RECORD_HEADER_BYTES;
     if (reader.view.getUint32(at) !== BATCH_MAGIC) continue;
+    // The length is checked first, because long checksums would make the scan quadratic.
+    if (reader.recordEnd(start) !== start + BATCH_HEADER_BYTES) continue;
     const header = reader.checkRecord(start) === "intact" ? readBatchHeader(reader, start) : null;
     if (header) yield header;
   }

@@ -142,7 +142,7 @@ export const snapshotName = ({ lastIndex, lastTerm }: SnapshotPosition): string 
 const digits = (value: number): string => String(value).padStart(16, "0");
 
 /** Lists the snapshot files, newest first, without validating them. */
-export function findSnapshots(fileSystem: FileSystem): FoundSnapshot[] {
+export function findSnapshots(fileSystem: Pick<FileSystem, "list">): FoundSnapshot[] {
   const found: FoundSnapshot[] = [];
   for (const name of fileSystem.list()) {
     const [, index, lastTerm] = NAME.exec(name) ?? [];

@@ -133,7 +133,8 @@ async function follow(advice: string, survivor: string): Promise<string> {
 
 /** Follows the advice of node a. While c is intact, a must not recommend itself. */
 async function repair(victims: string): Promise<string> {
-  const wanted = victims === ALL ? /`balsa (recover|restore)/ : /`balsa recover(`|.* on c,)/;
+  const wanted =
+    victims === ALL ? /`balsa (recover|restore|salvage)/ : /`balsa recover(`|.* on c,)/;
   const findAdvice = () =>
     nodes
       .node("a")

@@ -146,7 +146,7 @@ test.each([
   [null, empty()],
 ])("a node of cluster %p names the recovery if too few voters are left", (cluster, own) => {
   expect(conclude(cluster, own, removed, member({ hasLeader: false }))).toContain(
-    "stop c, run `balsa recover --data DIR --yes` on c",
+    "if not, run `balsa recover --data DIR --yes` on c",
   );
 });
 

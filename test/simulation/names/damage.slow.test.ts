@@ -54,7 +54,7 @@ test.each([...KINDS])("nodes that all have a corrupt %s found no cluster", (kind
   for (const node of three) corrupt(stage, node, kind);
   stage.run(2_000);
   expect(three.map(({ running }) => running)).toEqual([null, null, null]);
-  expect(stage.hasLogged(a, kind === "identity" ? "balsa restore" : "balsa recover")).toBe(true);
+  expect(stage.hasLogged(a, "balsa salvage")).toBe(true);
 });
 
 test("a node on a failing disk stops replacing itself, until a day has passed", () => {

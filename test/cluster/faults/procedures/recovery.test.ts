@@ -53,6 +53,35 @@ procedure("lost majority, with pinned nodes, backups and a running client", asyn
   await operator.settled("10.0.0.9:8080", "c");
 });
 
+procedure("salvage of three nodes that are damaged in different entries", async (operator) => {
+  const steps = section("recovery.md#Salvage damaged data");
+  const oldId = await found(operator);
+  for (const name of "abcd") await operator.client(apiOf("a")).set(name, `value of ${name}`);
+  for (const name of "abc") await operator.client(apiOf(name)).get("d");
+  expect(await operator.run("balsa salvage data/a 2>&1", 1)).toContain("a running node");
+  await operator.stop("abc", "SIGTERM");
+  await operator.replay(section("storage.md#Check a stopped node").block("balsa salvage"));
+  const commandFor = (name: string, part: string) =>
+    steps
+      .command(part)
+      .replaceAll(/(\/|--name )a\b/g, `$1${name}`)
+      .replace(apiOf("a"), apiOf(name));
+  for (const name of "abc") {
+    const path = operator.path(`data/${name}/log-00000001-0000000000000001.balsa`);
+    const bytes = readFileSync(path);
+    bytes[bytes.indexOf(`value of ${name}`)] ^= 1;
+    writeFileSync(path, bytes);
+    await operator.run(commandFor(name, "cp -a"));
+  }
+
+  await operator.replay(steps.block("balsa salvage"));
+  for (const name of "abc")
+    operator.start(name, commandFor(name, "balsa restore"), commandFor(name, "mv "));
+  expect((await operator.settled(apiOf("a"), "abc")).cluster_id).not.toBe(oldId);
+  for (const name of "abcd")
+    expect((await operator.client(apiOf("b")).get(name))?.value).toBe(`value of ${name}`);
+});
+
 procedure("new addresses, also for a damaged node", async (operator) => {
   await found(operator);
   await operator.stop("abc");

@@ -1,0 +1,172 @@
+import { expect, spyOn, test } from "bun:test";
+import { ByteReader } from "../../../src/codec/byte-reader";
+import { encodeCommand } from "../../../src/codec/commands";
+import { encodeEntry } from "../../../src/codec/entries";
+import { encodePreamble } from "../../../src/store/directory/data-files";
+import { BATCH_HEADER_BYTES, encodeBatch } from "../../../src/store/log/segment-format";
+import { scanBatches } from "../../../src/store/salvage/segment-scan";
+import { setCommand, text } from "../kv/applied-log";
+import { foldOf, SnapshotRig } from "../snapshots/snapshot-rig";
+import { CopiedFiles, salvageNow } from "./copied-files";
+
+const LOG = "log-00000001-0000000000000001.balsa";
+
+function entry(index, term, value = text(`<${index}/${term}>`)) {
+  const command = encodeCommand(setCommand(`key ${index}`, value));
+  return encodeEntry({ kind: "command", command }, { index, term, timeMs: index });
+}
+
+/** Each entry is a batch. `5/2` is entry 5 of term 2, and a `!` records that it is committed. */
+function directory(script, { values = {}, ...options } = {}) {
+  const rig = new SnapshotRig({ limits: { reserveBytes: 0, preallocateBytes: 512 }, ...options });
+  const { store } = rig.open();
+  store.persistHardState({ term: 9, votedFor: null }, () => {});
+  for (const word of script.split(" ")) {
+    rig.clock.run();
+    const [index, term] = word.match(/\d+/g).map(Number);
+    const commitIndex = word.endsWith("!") ? index : 0;
+    store.append([entry(index, term, values[index])], { generation: 0, commitIndex });
+  }
+  rig.close();
+  return CopiedFiles.of(rig.disk);
+}
+
+/** Damages the value of an entry, or destroys its whole batch. */
+function damage(files, index, term, { isDestroyed = false } = {}) {
+  const bytes = files.files.get(LOG);
+  const { record } = entry(index, term);
+  const start = Buffer.from(bytes).indexOf(record);
+  const end = start + record.length;
+  if (isDestroyed) bytes.fill(0, start - BATCH_HEADER_BYTES, end);
+  else bytes[end - 1] ^= 1;
+  return files;
+}
+
+const destroy = (files, index, term) => damage(files, index, term, { isDestroyed: true });
+
+function endOf(...directories) {
+  const { appliedIndex, appliedTerm } = salvageNow(directories).state;
+  return `${appliedIndex}/${appliedTerm}`;
+}
+
+test("directories fill each other's gaps, and a replaced tail is not counted as lost", () => {
+  const script = "1/1 2/1 3/2 4/2 5/2";
+  const stale = directory("1/1 2/1 3/1 4/1 5/1 6/1 7/1");
+  const first = damage(directory(script), 3, 2);
+  const result = salvageNow([stale, first, damage(directory(script), 4, 2)]);
+  expect([result.state.appliedIndex, result.state.appliedTerm]).toEqual([5, 2]);
+  expect(result).toMatchObject({ lostEntries: 0, warnings: [], damage: { length: 2 } });
+  expect(salvageNow([first]).lostEntries).toBe(3);
+});
+
+test("a stale entry does not fill the gap before a later term", () => {
+  const damaged = damage(directory("1/1 2/2 3/2!"), 2, 2);
+  expect(endOf(directory("1/1 2/1 3/1 4/1"), damaged)).toBe("2/1");
+});
+
+test("entries after a destroyed batch do not follow those that it has replaced", () => {
+  expect(endOf(destroy(directory("1/1 2/1 2/2 3/2!"), 2, 2))).toBe("2/1");
+});
+
+test("a committed entry wins against a higher term (Raft, figure 8)", () => {
+  expect(endOf(directory("1/1 2/3"), directory("1/1 2/2!"))).toBe("2/2");
+});
+
+test("commit indexes connect two terms that no log has side by side", () => {
+  const script = "1/1 2/1 3/2 4/2!";
+  expect(endOf(damage(directory(script), 2, 1), damage(directory(script), 3, 2))).toBe("4/2");
+});
+
+test("only a result that depends on a search has a warning", () => {
+  const script = "1/1 2/1 3/1 4/1";
+  const destroyed = destroy(directory(script), 2, 1);
+  const { state, warnings } = salvageNow([destroyed, directory("1/1 2/1")]);
+  expect([state.appliedIndex, warnings]).toEqual([4, [expect.stringContaining("search")]]);
+  expect(salvageNow([destroyed, directory(script)]).warnings).toEqual([]);
+});
+
+test("a log inside a value is not taken for the log", () => {
+  const forged = text("forged");
+  const inner = directory("1/1 2/1 3/1 4/1 5/1", { values: { 2: forged, 3: forged } }).files.get(
+    LOG,
+  );
+  const dataEnd = inner.findLastIndex((byte) => byte !== 0) + 1;
+  for (const bytes of [inner, inner.subarray(0, dataEnd)]) {
+    const files = directory("1/1 2/1 3/1", { values: { 2: { kind: "bytes", bytes } } });
+    const log = files.files.get(LOG);
+    const start = Buffer.from(log).indexOf("BALSALOG", 1);
+    log.fill(0, start - 70, start + 120);
+    expect(endOf(files)).toBe("1/1");
+  }
+});
+
+test.each([
+  ["different histories at entry 2", "1/1 2/2!", {}],
+  ["different histories at entry 1", "1/1", { values: { 1: text("other") } }],
+  ["different clusters", "1/1", { clusterId: "d" }],
+])("refuses %s", (message, script, options) => {
+  expect(() => endOf(directory("1/1 2/1 3/1!"), directory(script, options))).toThrow(message);
+});
+
+test("refuses an unknown format instead of treating it as damage", () => {
+  const files = directory("1/1");
+  files.files.get(LOG).set(encodePreamble({ magic: "BALSALOG", version: 99 }));
+  expect(() => endOf(files)).toThrow("has format 99");
+});
+
+test("uses a directory whose state is marked as wrong only on its own", () => {
+  const marked = directory("1/1 2/1");
+  marked.files.set("distrusted.balsa", new Uint8Array());
+  expect([endOf(marked), endOf(marked, directory("1/1"))]).toEqual(["2/1", "1/1"]);
+});
+
+test("needs neither the identity nor the hard state", () => {
+  const files = directory("1/1 2/1");
+  files.files.delete("identity.balsa");
+  files.badSectors.set("hard-state.balsa", [0]);
+  const result = salvageNow([files, directory("1/1")]);
+  expect(result.state.appliedIndex).toBe(2);
+  expect(result.warnings).toEqual([expect.stringContaining("no intact file names the cluster")]);
+  expect(result.damage).toEqual([
+    { file: "/data/identity.balsa", problem: "the file is missing" },
+    { file: "/data/hard-state.balsa", problem: "unreadable at byte 0 (EIO)" },
+  ]);
+});
+
+test("names the file of any flipped byte, and loses nothing that a snapshot covers", () => {
+  const rig = new SnapshotRig();
+  rig.open();
+  for (const count of [1, 3, 1, 2]) rig.append(count);
+  rig.takeSnapshot();
+  rig.append(2);
+  rig.close();
+  const intact = CopiedFiles.of(rig.disk);
+  const { stateHash } = foldOf(9);
+  const dataEnd = intact.files.get(LOG).findLastIndex((byte) => byte !== 0);
+  for (let offset = 0; offset <= dataEnd; offset++) {
+    const files = intact.clone();
+    files.files.get(LOG)[offset] ^= 4;
+    const result = salvageNow([files]);
+    expect(result.damage.map(({ file }) => file)).toEqual([files.describe(LOG)]);
+    expect(result.state.stateHash).toBe(stateHash);
+  }
+});
+
+test("a search checksums each byte only a few times, even among imitated records", () => {
+  const size = 256 * 1024;
+  const long = entry(1, 1, text("x".repeat(size / 2))).record.subarray(0, 50);
+  const header = encodeBatch({
+    number: 5,
+    count: 1,
+    firstIndex: 1,
+    durableBatch: 0,
+    commitIndex: 0,
+  }).slice();
+  for (const pattern of [long, Buffer.concat([header, long])]) {
+    const bytes = Buffer.alloc(size, pattern);
+    using check = spyOn(ByteReader.prototype, "checkRecord");
+    scanBatches(bytes, 0);
+    const lengths = check.mock.calls.map(([offset]) => Math.min(size, bytes.readUInt32BE(offset)));
+    expect(lengths.reduce((sum, length) => sum + length)).toBeLessThan(4 * size);
+  }
+});
