@@ -51,7 +51,8 @@ export function explainNoLeader(node: LeaderlessNode): string {
 /** Nothing can be salvaged from a node that has no entries left. */
 function adviseOnLostEntries(voters: number, hasData: boolean): string {
   if (voters > 1) return RECOVER_OR_RESTORE;
-  const restore = "no other voter has them, so put back any missing log file, or restore a backup";
+  const restore =
+    "no other voter has them, so put back any missing log file and restart, or restore a backup";
   return hasData ? `${restore}, or stop it and run \`balsa salvage\`` : restore;
 }
 

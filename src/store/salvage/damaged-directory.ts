@@ -10,7 +10,7 @@ export interface Damage {
 }
 
 /** The kernel fails the read of a whole page if one of its sectors is bad. */
-const BLOCK_BYTES = 4096;
+export const BLOCK_BYTES = 4096;
 
 export class DamagedDirectory implements ReadableFiles {
   /** The first problem of each file, by its name. */

@@ -23,6 +23,8 @@ export interface Position {
 /** An entry that the file at `path` shows to be committed. */
 export interface Committed extends Position {
   readonly path: string;
+  /** Only a snapshot has it. */
+  readonly stateHash?: string;
 }
 
 /** Two files that cannot belong to one history, as after a rollback of disks. */
@@ -56,6 +58,7 @@ export class History {
 
   constructor(extents: readonly Extent[], snapshots: readonly Committed[]) {
     this.#extents = extents.toSorted((a, b) => a.term - b.term || a.firstIndex - b.firstIndex);
+    // The sort is stable, so the snapshots of one entry come first, next to each other.
     this.#committed = [...snapshots, ...extents.flatMap(committedEnds)].sort(
       (a, b) => a.term - b.term || a.index - b.index,
     );
@@ -92,6 +95,7 @@ export class History {
     const starts = new Map<number, Position>();
     for (const { firstIndex, fragment, previousTerm, term } of this.#extents) {
       const index = firstIndex - 1;
+      // If the entry before the extent is committed, any node's committed entry there is the same.
       const isCommitted = index <= fragment.commitIndex || this.#termFrom(firstIndex) === term;
       const before = previousTerm ?? (isCommitted ? this.#termFrom(index) : null);
       if (before !== null && before < term) starts.set(term, { index, term: before });
@@ -127,7 +131,9 @@ export class History {
   #findConflictingCommits(): Contradiction | null {
     for (const [position, one] of this.#committed.entries()) {
       const next = this.#committed[position + 1];
-      if (next === undefined || next.term === one.term || next.index > one.index) continue;
+      if (next === undefined || next.index > one.index) continue;
+      const isOtherState = next.stateHash !== undefined && next.stateHash !== one.stateHash;
+      if (next.term === one.term && !isOtherState) continue;
       return { index: next.index, paths: [one.path, next.path] };
     }
     return null;

@@ -146,7 +146,7 @@ test.each([
   [null, empty()],
 ])("a node of cluster %p names the recovery if too few voters are left", (cluster, own) => {
   expect(conclude(cluster, own, removed, member({ hasLeader: false }))).toContain(
-    "if not, run `balsa recover --data DIR --yes` on c",
+    "If none does, run `balsa recover --data DIR --yes` on c",
   );
 });
 

@@ -3,10 +3,12 @@ import { ByteReader } from "../../../src/codec/byte-reader";
 import { encodeCommand } from "../../../src/codec/commands";
 import { encodeEntry } from "../../../src/codec/entries";
 import { encodePreamble } from "../../../src/store/directory/data-files";
+import { KvProjection } from "../../../src/store/kv/kv-projection";
 import { BATCH_HEADER_BYTES, encodeBatch } from "../../../src/store/log/segment-format";
 import { scanBatches } from "../../../src/store/salvage/segment-scan";
+import { snapshotName } from "../../../src/store/snapshots/snapshot-file";
 import { setCommand, text } from "../kv/applied-log";
-import { foldOf, SnapshotRig } from "../snapshots/snapshot-rig";
+import { foldOf, SnapshotRig, snapshotOf } from "../snapshots/snapshot-rig";
 import { CopiedFiles, salvageNow } from "./copied-files";
 
 const LOG = "log-00000001-0000000000000001.balsa";
@@ -165,8 +167,36 @@ test("a search checksums each byte only a few times, even among imitated records
   for (const pattern of [long, Buffer.concat([header, long])]) {
     const bytes = Buffer.alloc(size, pattern);
     using check = spyOn(ByteReader.prototype, "checkRecord");
-    scanBatches(bytes, 0);
+    scanBatches(bytes, { previousBatch: 0, lastSyncedBatch: null });
     const lengths = check.mock.calls.map(([offset]) => Math.min(size, bytes.readUInt32BE(offset)));
     expect(lengths.reduce((sum, length) => sum + length)).toBeLessThan(4 * size);
   }
+});
+
+/** Adds a snapshot of entry 1. */
+function withSnapshot(files, { padding = 0, value = undefined } = {}) {
+  const state = new KvProjection();
+  state.apply(entry(1, 1, value));
+  const { bytes, info } = snapshotOf(state);
+  files.files.set(snapshotName(info), new Uint8Array([...bytes, ...new Uint8Array(padding)]));
+  return files;
+}
+
+test("a snapshot without its log is compared with other snapshots, or causes a warning", () => {
+  const forked = withSnapshot(directory("1/1"), { value: text("other") });
+  forked.files.delete(LOG);
+  expect(() => endOf(forked, withSnapshot(directory("1/1 2/1")))).toThrow("different histories");
+  expect(salvageNow([forked, directory("1/1 2/1")]).warnings).toEqual([
+    expect.stringContaining("no log to compare"),
+  ]);
+});
+
+test("uses a snapshot that a copy has padded", () => {
+  expect(endOf(withSnapshot(damage(directory("1/1 2/1"), 1, 1), { padding: 4095 }))).toBe("2/1");
+});
+
+test("garbage after the last synced batch does not void a search", () => {
+  const files = withSnapshot(destroy(directory("1/1 2/1 3/1"), 1, 1));
+  files.files.get(LOG).fill(0xab, -20);
+  expect(endOf(files)).toBe("3/1");
 });
