@@ -8,7 +8,7 @@ import { runProgram } from "../../support/run-program";
 import { NamedNodes } from "../harness/named-nodes";
 import { balsaCommand } from "../harness/node-process";
 
-const ADVICE = /stop c, run `balsa (recover [^`]+)` on c/;
+const ADVICE = /run `balsa (recover [^`]+)` on c/;
 
 async function revertAndRecover(nodes: NamedNodes): Promise<void> {
   const dataOf = (name: string) => join(nodes.folder, name);
