@@ -82,6 +82,48 @@ procedure("salvage of three nodes that are damaged in different entries", async 
     expect((await operator.client(apiOf("b")).get(name))?.value).toBe(`value of ${name}`);
 });
 
+/** Leaves all nodes stopped, with older copies on a and b. Returns the highest revision so far. */
+async function revertVolumes(operator) {
+  await found(operator);
+  const client = operator.client(apiOf("c"));
+  await operator.run("mkdir copies; cp -a data/a data/b copies");
+  for (const value of ["one", "two", "newest"]) await client.set("key", value);
+  await client.get("key");
+  await operator.run("cp -a data/c copies");
+  const { revision } = await client.set("key", "after the copies");
+  await operator.stop("abc");
+  await operator.run("rm -r data; mv copies data");
+  return revision;
+}
+
+async function recoverNewestCopy(operator, lastRevision) {
+  const steps = section("recovery.md#Restore volume snapshots");
+  await operator.run(steps.command("--yes"));
+  for (const name of "ab") await operator.run(steps.command("mv ").replaceAll("/a", `/${name}`));
+  start(operator, "cab");
+  await operator.settled(apiOf("a"), "abc");
+  expect(await read(operator, apiOf("a"))).toBe("newest");
+  const { revision } = await operator.client(apiOf("b")).set("key", "later");
+  expect(revision).toBeGreaterThan(lastRevision);
+}
+
+procedure("volume snapshots that are seconds apart", async (operator) => {
+  await recoverNewestCopy(operator, await revertVolumes(operator));
+});
+
+procedure("volume snapshots that were started as they are", async (operator) => {
+  const lastRevision = await revertVolumes(operator);
+  start(operator, "ab");
+  await operator.client(apiOf("a")).set("key", "forked");
+  for (const evidence of ["contradicts this log", "forked.balsa"]) {
+    start(operator, "c");
+    expect(await operator.exited("c")).toBe(1);
+    expect(operator.log("c")).toMatch(new RegExp(`history_forked.*${evidence}`));
+  }
+  await operator.stop("ab");
+  await recoverNewestCopy(operator, lastRevision);
+});
+
 procedure("new addresses, also for a damaged node", async (operator) => {
   await found(operator);
   await operator.stop("abc");

@@ -1,0 +1,95 @@
+/** Bugs in the detection of a forked history. */
+import { ForkCheck } from "../../../src/actors/health/fork-check";
+import { SnapshotFiles } from "../../../src/store/snapshots/snapshot-store";
+import { FORK_SPARES_MAJORITY, FORKED_NODE_STOPS, NO_CONTRADICTION } from "../check-names";
+import { REVERTS } from "../reverts";
+import { type Mutant, replace } from "./mutant";
+import type { Script } from "./script";
+
+/** Makes a method return `result`. */
+const returning =
+  (method: string, result: unknown, owner: object = ForkCheck.prototype) =>
+  (countCall: () => void) => [
+    replace(owner, method, () => () => {
+      countCall();
+      return result;
+    }),
+  ];
+
+const scriptOf = (story: keyof typeof REVERTS, seedsMax = 1): Script => ({
+  seedsMax,
+  play: ({ run }) => REVERTS[story](run.scenario.seed),
+});
+
+const missed = { source: "Balsa 0.10.0", caughtBy: [FORKED_NODE_STOPS] } as const;
+
+export const forkMutants: readonly Mutant[] = [
+  {
+    ...missed,
+    id: "fork-in-committed-entries",
+    bug: "A committed entry is assumed to match the leader's.",
+    patches: returning("contradictsCommitted", false),
+    script: scriptOf("committedEntry"),
+  },
+  {
+    ...missed,
+    id: "fork-in-compacted-entries",
+    bug: "A compacted entry is assumed to match the leader's.",
+    patches: returning("contradictsCompacted", false),
+    script: scriptOf("compactedEntry"),
+  },
+  {
+    ...missed,
+    id: "fork-before-snapshot",
+    bug: "A snapshot of an earlier term replaces committed entries.",
+    patches: returning("cannotFollowCommitted", false),
+    script: scriptOf("olderSnapshot"),
+  },
+  {
+    ...missed,
+    id: "fork-in-reused-term",
+    bug: "Entries with the same index and term are assumed to be equal.",
+    patches: returning("findOtherContent", undefined),
+    script: scriptOf("reusedTerm"),
+  },
+  {
+    ...missed,
+    id: "fork-serves-reads",
+    bug: "A node serves a read from entries that the leader has not committed.",
+    patches: returning("admitsRead", true),
+    script: scriptOf("lowReadIndex"),
+  },
+  {
+    ...missed,
+    id: "fork-not-marked",
+    bug: "A forked node starts again, and is overwritten.",
+    patches: returning("markForked", undefined, SnapshotFiles.prototype),
+    script: scriptOf("restart"),
+  },
+  {
+    id: "fork-stops-majority",
+    bug: "A node stops at the first contradiction.",
+    source: "src/actors/health/fork-check.ts",
+    caughtBy: [FORK_SPARES_MAJORITY],
+    patches: returning("hasMovedOn", true),
+    script: scriptOf("higherTerm", 10),
+  },
+  {
+    id: "fork-false-alarm",
+    bug: "An uncommitted entry counts as a contradiction.",
+    source: "src/actors/health/fork-check.ts",
+    caughtBy: [NO_CONTRADICTION],
+    patches: returning("cannotFollowCommitted", true),
+    script: {
+      seedsMax: 1,
+      play({ kit }) {
+        const [follower = 1] = kit.others(kit.leader());
+        kit.run(500);
+        kit.kill(follower);
+        kit.set("key", "missed").wait();
+        kit.boot(follower);
+        kit.run(2000);
+      },
+    },
+  },
+];
