@@ -76,10 +76,13 @@ export const forkMutants: readonly Mutant[] = [
   },
   {
     id: "fork-false-alarm",
-    bug: "An uncommitted entry counts as a contradiction.",
+    bug: "A node ignores its leader because of an uncommitted entry, and keeps running.",
     source: "src/actors/health/fork-check.ts",
     caughtBy: [NO_CONTRADICTION],
-    patches: returning("cannotFollowCommitted", true),
+    patches: (countCall) => [
+      ...returning("cannotFollowCommitted", true)(countCall),
+      ...returning("hasMovedOn", false)(countCall),
+    ],
     script: {
       seedsMax: 1,
       play({ kit }) {
