@@ -79,8 +79,10 @@ test("a corrupt acknowledged last write is not trimmed as a torn tail", () =>
     expect(await node.exitCode(EVENT_MS_MAX)).toBe(STOPPED_BY_A_FAULT);
     expect(node.logTail()).toContain("log_corrupted");
 
-    const [, command = ""] = /`balsa (recover .+?)`/.exec(node.logTail()) ?? [];
-    const recovery = await balsa([], [...command.split(" "), "--yes", "--force"]);
+    const [, directory = ""] = /`balsa salvage (.+?)`/.exec(node.logTail()) ?? [];
+    const check = await balsa([], ["salvage", directory]);
+    expect(check).toMatchObject({ code: 1, out: expect.stringContaining("1 later log entry") });
+    const recovery = await balsa([], ["recover", "--data", directory, "--yes", "--force"]);
     expect(recovery).toMatchObject({ code: 0, out: expect.stringContaining("are lost, even if") });
     node.start();
     await cluster.writable();
