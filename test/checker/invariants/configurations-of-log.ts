@@ -1,3 +1,4 @@
+import { committedConfigurationEntry } from "../../../src/machines/raft/context";
 import { type ConfigurationEntry, type LogIndex, logIndex } from "../../../src/model/types";
 import type { SimulatedNode } from "../../../src/simulation/node/node";
 import type { EntrySummary } from "../../../src/store/ports";
@@ -11,7 +12,7 @@ import type { Invariant } from "./invariant";
  */
 export const configurationsOfLog: Invariant = {
   name: CONFIGURATION_MATCHES_LOG,
-  watch: ({ fold }, violate) => {
+  watch: ({ fold, globalState }, violate) => {
     const inLog = new Map<SimulatedNode, readonly ConfigurationEntry[]>();
     const note = (node: SimulatedNode, first: number, entries: readonly InLog[]) => {
       const kept = (inLog.get(node) ?? []).filter(({ index }) => index < first);
@@ -34,7 +35,8 @@ export const configurationsOfLog: Invariant = {
       onAppended(node, entries) {
         note(node, entries[0]?.index ?? Number.POSITIVE_INFINITY, entries);
       },
-      onChanged(node, { configurations, snapshot }, before) {
+      onChanged(node, context, before) {
+        const { configurations, snapshot } = context;
         const isSame = configurations === before?.configurations && snapshot === before.snapshot;
         if (isSame || node.process.isOver) return;
         const snapshotIndex = snapshot?.lastIndex ?? NONE;
@@ -43,6 +45,10 @@ export const configurationsOfLog: Invariant = {
         const known = inContext.join("; ");
         if (held.slice(-inContext.length).join("; ") !== known) {
           violate(`node ${node.id} uses configuration ${known}; its log has ${held.join("; ")}`);
+        }
+        const { index } = committedConfigurationEntry(context);
+        if (index > context.commitIndex && index > globalState.committedIndex) {
+          violate(`node ${node.id} trusts the uncommitted configuration at ${index}`);
         }
         if ((configurations[0]?.index ?? NONE) > snapshotIndex) {
           violate(`node ${node.id} has ${known} but no configuration for ${snapshotIndex}`);
