@@ -1,6 +1,6 @@
 /**
- * Histories in which all disks are reverted to copies, and that of the last node is the newest. They
- * break Raft's assumptions on purpose, so the invariants of one log do not apply.
+ * Histories in which all disks are reverted to copies, and that of the last node is the newest.
+ * They break Raft's assumptions on purpose, so the invariants of one log do not apply.
  */
 import { FatalError } from "../../src/model/errors";
 import { type Simulation, simulate } from "../../src/simulation/cluster/simulation";

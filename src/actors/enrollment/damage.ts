@@ -18,7 +18,6 @@ import {
   SELF_REPLACEMENTS_MAX,
 } from "../../store/directory/damage-records";
 import { adviceToSalvage } from "../../store/directory/data-files";
-import { FORK_FILE } from "../../store/directory/fork-mark";
 import { IDENTITY_FILE, readIdentity, type StoredIdentity } from "../../store/directory/identity";
 import type { FileSystem } from "../../store/ports";
 import type { Logger } from "../runtime/logger";
@@ -56,8 +55,7 @@ export function prepareReplacement(
     return null;
   };
   try {
-    // A replacement would choose the cluster's history over that of a forked node.
-    if (!files.exists(IDENTITY_FILE) || files.exists(FORK_FILE)) return null;
+    if (!files.exists(IDENTITY_FILE)) return null;
     const isOutdated = error.code === "copied";
     if (isOutdated) markRolledBack(files);
     const count = recentReplacements(files, wallMs).length;

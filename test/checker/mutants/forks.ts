@@ -1,5 +1,5 @@
 /** Bugs in the detection of a forked history. */
-import { ForkCheck } from "../../../src/actors/health/fork-check";
+import { ForkCheck } from "../../../src/actors/raft/fork-check";
 import { SnapshotFiles } from "../../../src/store/snapshots/snapshot-store";
 import { FORK_SPARES_MAJORITY, FORKED_NODE_STOPS, NO_CONTRADICTION } from "../check-names";
 import { REVERTS } from "../reverts";
@@ -69,7 +69,7 @@ export const forkMutants: readonly Mutant[] = [
   {
     id: "fork-stops-majority",
     bug: "A node stops at the first contradiction.",
-    source: "src/actors/health/fork-check.ts",
+    source: "src/actors/raft/fork-check.ts",
     caughtBy: [FORK_SPARES_MAJORITY],
     patches: returning("hasMovedOn", true),
     script: scriptOf("higherTerm", 10),
@@ -77,7 +77,7 @@ export const forkMutants: readonly Mutant[] = [
   {
     id: "fork-false-alarm",
     bug: "A node ignores its leader because of an uncommitted entry, and keeps running.",
-    source: "src/actors/health/fork-check.ts",
+    source: "src/actors/raft/fork-check.ts",
     caughtBy: [NO_CONTRADICTION],
     patches: (countCall) => [
       ...returning("cannotFollowCommitted", true)(countCall),

@@ -1,5 +1,5 @@
 import { expect, mock, test } from "bun:test";
-import { ForkCheck } from "../../../src/actors/health/fork-check";
+import { ForkCheck } from "../../../src/actors/raft/fork-check";
 import { simulate } from "../../../src/simulation";
 
 test("a deposed leader is ignored, but stops no node whose term is behind its snapshot", () => {
