@@ -48,6 +48,20 @@ describe("a unary call", () => {
     expect(status).toBe(STATUS.NOT_FOUND);
     expect(fields["grpc-message"]).toBe("50%25 of %E2%80%9Ea%E2%80%9C%0A");
   });
+  test.each([
+    ["a", 4096],
+    ["%", 1365],
+    ["鍵", 455],
+    ["🔑", 341],
+    ["\ud800", 455],
+  ])("truncates a long message of %j to whole characters in 4 KiB", async (character, count) => {
+    const error = new GrpcError(STATUS.NOT_FOUND, character.repeat(100_000));
+    const client = new FrameClient(failing(error));
+    client.call(1, PUT, put());
+    const { fields, status } = await client.answers(1, "PutResponse");
+    expect(status).toBe(STATUS.NOT_FOUND);
+    expect(decodeURIComponent(fields["grpc-message"])).toBe(character.toWellFormed().repeat(count));
+  });
   test("fails with UNKNOWN for any other exception", async () => {
     const client = new FrameClient(failing(new Error("why")));
     client.call(1, PUT, put());
