@@ -1,7 +1,8 @@
 /** Validates and applies membership changes that an operator requests (Thesis §4.2). */
 import { findNamesake } from "../../model/enrollment";
+import { MEMBER_IDS_EXHAUSTED, nextMemberId } from "../../model/member-ids";
 import type { Configuration, Learner, MembershipChange, NodeId } from "../../model/types";
-import { membersOf, nodeId } from "../../model/types";
+import { membersOf } from "../../model/types";
 import {
   configurationOf,
   hasBindings,
@@ -197,7 +198,8 @@ function enroll(
   }
   const rest = former ? remove(context, { id: former.id, force: false }, reachable) : before;
   if ("code" in rest) return rest;
-  const id = nodeId(Math.max(...[...membersOf(before), ...before.removed].map(({ id }) => id)) + 1);
+  const id = nextMemberId([...membersOf(before), ...before.removed].map(({ id }) => id));
+  if (id === null) return refuse("too_many", MEMBER_IDS_EXHAUSTED);
   const stays = before.learners.some((learner) => learner === former && learner.stays);
   return add(rest, { id, name, peerAddress, diskId, stays });
 }

@@ -53,3 +53,14 @@ test.each([
 ])("%s", (_, change, reachable, outcome) => {
   expect(outcomeOf(change, reachable)).toBe(outcome);
 });
+
+test("an enrollment gets the highest ID, but none after it", () => {
+  const enrollAfter = (id: number) => {
+    const node = leaderOf({ ...CLUSTER, removed: [{ id, diskId: diskOf(9) }] });
+    const { effects } = requestChange(node, enroll("e", null), [1, 2, 3]);
+    const refusal = effects.find(({ type }) => type === "declineChange")?.refusal;
+    return refusal?.detail ?? configurationOf(node.context).learners.at(-1)?.id;
+  };
+  expect(enrollAfter(2 ** 53 - 2)).toBe(2 ** 53 - 1);
+  expect(enrollAfter(2 ** 53 - 1)).toStartWith("there is no next member ID");
+});
