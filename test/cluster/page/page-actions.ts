@@ -81,3 +81,12 @@ export async function setsKey(
     return read.ok && read.body.value === value ? true : null;
   });
 }
+
+/** Clicks a button twice before the request of the first click can finish. */
+export async function clickTwice(page: Page, name: string): Promise<void> {
+  const button = page.getByRole("button", { name, exact: true, disabled: false });
+  await button.evaluate((element) => {
+    element.click();
+    element.click();
+  });
+}

@@ -6,7 +6,7 @@ import { enableAccounts } from "../harness/accounts";
 import { accessibilityViolations, hasBrowser, openPage, withBrowser } from "../harness/browser";
 import { withCluster } from "../harness/cluster";
 import { eventually } from "../harness/deadline";
-import { urlOf, waitForElement, waitForElements } from "./page-actions";
+import { clickTwice, urlOf, waitForElement, waitForElements } from "./page-actions";
 
 const MARKUP = "<img src=x>\u202e";
 const SHOWN = "<img src=x>\\u202e";
@@ -53,11 +53,15 @@ test.skipIf(!hasBrowser)(
         await page.setViewportSize({ width: 390, height: 800 });
         expect(await page.evaluate(() => document.documentElement.scrollWidth)).toBe(390);
 
-        await click("Retry job ann");
+        await clickTwice(page, "Retry job ann");
         await waitForElements(page, ".panel-dead-letters tbody tr", 2);
+        expect(await page.locator(".outcome").textContent()).toContain("Retried job ann");
+        // The second click of a double click can land on the next job.
+        await page.getByLabel("Retry job bob").dispatchEvent("click", { detail: 2 });
         await click("Remove job bob");
-        await click("Remove");
+        await clickTwice(page, "Remove");
         await waitForElements(page, ".panel-dead-letters tbody tr", 1);
+        expect(await page.locator(".outcome").textContent()).toContain("Removed job bob");
         expect(await mail.counts()).toEqual({ ready: 1, delayed: 0, active: 0, dead: 1 });
 
         await click("Sign out");

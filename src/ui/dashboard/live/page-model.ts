@@ -25,12 +25,17 @@ export interface StoredDraft {
   readonly ttl: Signal<TtlEdit>;
   /** The value as it was last loaded or saved. If `value` differs, it has unsaved edits. */
   readonly original: Signal<EditableValue>;
-  /**
-   * The stored key when editing began. A save fails if the key has changed since. Null if it was
-   * absent, and undefined until a read finds the key after it was opened or saved.
-   */
-  readonly base: Signal<KeyValue | null | undefined>;
+  readonly base: Signal<DraftBase>;
+  readonly isSaving: Signal<boolean>;
 }
+
+/** The stored key when editing began. A save fails if the key has changed since. */
+export type DraftBase =
+  /** No read has found the key since it was opened or saved. */
+  | { readonly kind: "unread" }
+  /** The edits are based on no stored version, so they conflict with any. */
+  | { readonly kind: "absent" }
+  | { readonly kind: "stored"; readonly item: KeyValue };
 
 export class PageModel {
   readonly cluster: ClusterFeed;

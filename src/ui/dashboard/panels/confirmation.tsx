@@ -32,6 +32,7 @@ export function Confirmation(props: ConfirmationProps) {
   const choice = useSignal("");
   const isBusy = useSignal(false);
   const confirm = async () => {
+    if (isBusy.value) return;
     isBusy.value = true;
     await onConfirm(choice.value);
     onDone();

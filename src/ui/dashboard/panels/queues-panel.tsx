@@ -1,5 +1,6 @@
 /** Shows the job queues, and the workers and dead letters of one of them. */
 import { useSignal } from "@preact/signals";
+import { useRef } from "preact/hooks";
 import { mayChange } from "../../../client/admin/own-rights";
 import type { ClientError, DeadLetter } from "../../../client/index";
 import { findQueues } from "../../../client/overview/find-queues";
@@ -14,6 +15,7 @@ import { nowMs, wallMs } from "../live/clock";
 import { escapeInvisible, formatCount, formatDuration, truncate } from "../view/formats";
 import { describeReadLimit } from "../view/rights";
 import { formatPreview } from "../view/values";
+import { isRepeatedClick } from "./clicks";
 import { Confirmation } from "./confirmation";
 import { Outcome } from "./outcome";
 import { usePage } from "./page-context";
@@ -148,8 +150,12 @@ function DeadLettersPanel({ queue: { counts, name } }: { queue: QueueStatus }) {
   const dead = useRead(`${counts.dead} ${resolutions.value}`, turnOf(SLOW_REFRESH_MS), () =>
     firstDeadLetters(cluster.client(), name, DEAD_LETTERS_SHOWN, {}),
   );
+  const { current: pendingIds } = useRef(new Set<string>());
   const resolve = async (action: "retry" | "remove", id: string): Promise<void> => {
-    const result = await attempt(cluster.client().queue(name).deadLetters[action](id));
+    if (pendingIds.has(id)) return;
+    pendingIds.add(id);
+    const resolving = attempt(cluster.client().queue(name).deadLetters[action](id));
+    const result = await resolving.finally(() => pendingIds.delete(id));
     const done = `${action === "retry" ? "Retried" : "Removed"} job ${preview(id)}.`;
     if (result instanceof Error) outcome.value = result;
     else outcome.value = result ? done : `Job ${preview(id)} is no longer a dead letter.`;
@@ -221,7 +227,8 @@ const Action = ({ id, label, onClick }: ActionProps) => (
     type="button"
     class="quiet"
     aria-label={`${label} job ${preview(id)}`}
-    onClick={() => onClick(id)}
+    // After the first click, the next job's button can move under the pointer.
+    onClick={(event) => !isRepeatedClick(event) && onClick(id)}
   >
     {label}
   </button>

@@ -74,6 +74,18 @@ const escapeCharacter = (character: string): string =>
 export const escapeInvisible = (text: string): string =>
   text.replaceAll(INVISIBLE, escapeCharacter);
 
+/** Returns the part of `text` that a selection in `escapeInvisible(text)` touches. */
+export function unescapeSelection(text: string, start: number, end: number): string {
+  let selected = "";
+  let offset = 0;
+  for (const character of text) {
+    const nextOffset = offset + escapeInvisible(character).length;
+    if (Math.max(offset, start) < Math.min(nextOffset, end)) selected += character;
+    offset = nextOffset;
+  }
+  return selected;
+}
+
 /** Also escapes a space at either end, which would make two keys look the same. */
 export const escapeKey = (key: string): string =>
   escapeInvisible(key).replaceAll(/^\s|\s$/g, escapeCharacter);
