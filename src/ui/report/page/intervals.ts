@@ -119,7 +119,11 @@ export function slowRequestsOf({
 const TICKS_MAX = 8;
 const DAY_MS = 86_400_000;
 const STEPS_MS = [
-  ...[20, 50, 100, 200, 500],
+  20,
+  50,
+  100,
+  200,
+  500,
   ...[1, 2, 5, 10, 15, 30].flatMap((count) => [count * 1_000, count * 60_000]),
   ...[1, 3, 6, 12].map((hours) => hours * 3_600_000),
 ].sort((a, b) => a - b);
