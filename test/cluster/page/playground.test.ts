@@ -3,12 +3,15 @@ import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { join } from "node:path";
 import { servePlayground } from "../../../src/program/pages/playground";
 import { EXPERIMENTS, LESSONS, planOf } from "../../../src/ui/playground/lessons/index";
+import { requires } from "../../support/requirements";
 import { EVENTFUL_LINK, playLesson, playLink } from "../../ui/playground/playing";
 import { accessibilityViolations, hasBrowser, openPage, withBrowser } from "../harness/browser";
 
 const TIMEOUT_MS = 600_000;
 const PHONE = { width: 360, height: 740 };
 const MAIN = ".panel-guide .main";
+const shotsDirectory = process.env.BALSA_SCREENSHOTS;
+const wantsShots = requires(shotsDirectory !== undefined, "screenshots need BALSA_SCREENSHOTS=DIR");
 
 let server = null;
 
@@ -102,6 +105,24 @@ describe.skipIf(!hasBrowser)("the playground", () => {
     await button(page, "Repeat with the rule on").click();
     await page.waitForSelector('.panel-note:text("rule on")');
   });
+
+  test.skipIf(!wantsShots)(
+    "captures the documentation's screenshot",
+    withPlayground({ width: 1360, height: 900 }, async (page) => {
+      const lesson = LESSONS.find(({ id }) => id === "partition");
+      await page.getByText("Real time").click();
+      await page.getByRole("button", { name: lesson.title }).click();
+      await playToEnd(page, lesson, async () => {
+        if ((await page.textContent(MAIN)) === "Heal the network") {
+          await page.mouse.move(0, 0);
+          const path = join(shotsDirectory, "playground.png");
+          await page.screenshot({ path, animations: "disabled" });
+        }
+        await page.click(MAIN);
+      });
+    }),
+    TIMEOUT_MS,
+  );
 
   check("has the trace hash of Bun, after a link, a rewind and live play", {}, async (page) => {
     await openLink(page, EVENTFUL_LINK);
