@@ -4,7 +4,8 @@
  */
 import { join, resolve } from "node:path";
 import { PLAYGROUND_PATH, PLAYGROUND_POLICY } from "../src/api/rest/dashboard/assets";
-import { staticFiles } from "../src/program/pages/static-files";
+import { LicenseNotices, NOTICES_FILE } from "../src/program/pages/license-notices";
+import { buildPlayground } from "../src/program/pages/static-files";
 
 const [given, ...excess] = process.argv.slice(2);
 if (given?.startsWith("-") || excess.length > 0) {
@@ -17,10 +18,12 @@ const folder =
     ? join(import.meta.dir, "../dist/playground")
     : resolve(process.env.INIT_CWD ?? "", given);
 
-const { assets, document } = await staticFiles.playground();
+const notices = new LicenseNotices();
+const { assets, document } = await buildPlayground(notices);
 for (const { name, plain } of assets) await Bun.write(join(folder, PLAYGROUND_PATH, name), plain);
 // A static host sends no policy header, so the document carries the policy.
 const policy = `<meta http-equiv="Content-Security-Policy" content="${PLAYGROUND_POLICY}">`;
 const page = document.replace(/<meta charset[^>]*>/, (charset) => `${charset}\n${policy}`);
 await Bun.write(join(folder, "index.html"), page);
+await Bun.write(join(folder, NOTICES_FILE), notices.render());
 console.log(folder);

@@ -1,6 +1,7 @@
 /** Bundles the server and the CLI with Bun's bytecode, for the installed package. */
 import { basename, dirname, join, relative } from "node:path";
 import type { BunPlugin } from "bun";
+import type { LicenseNotices } from "../src/program/pages/license-notices";
 import { BUNDLE_FILE } from "../src/program/process/bundle";
 
 /** With any other value, the bundler chooses XState's development build, unlike the runtime. */
@@ -31,8 +32,8 @@ const installedImportMeta = (root: string): BunPlugin => ({
 });
 
 /** Writes the bundle and its bytecode, which other versions of Bun ignore. */
-export async function buildProgram(root: string): Promise<void> {
-  await Bun.build({
+export async function buildProgram(root: string, notices: LicenseNotices): Promise<void> {
+  const { metafile } = await Bun.build({
     entrypoints: [join(root, "src/program/start.ts")],
     outdir: join(root, dirname(BUNDLE_FILE)),
     naming: basename(BUNDLE_FILE),
@@ -47,5 +48,7 @@ export async function buildProgram(root: string): Promise<void> {
     banner: PRELUDE,
     define: { "process.env.NODE_ENV": NODE_ENV },
     plugins: [installedImportMeta(root)],
+    metafile: true,
   });
+  notices.addBundle(metafile);
 }

@@ -86,5 +86,9 @@ export async function renderPage(content: Omit<PageContent, "charts">): Promise<
   const [files, layoutWorker] = await Promise.all([reportFiles(), layoutWorkerFile()]);
   const script = Buffer.from(files["report.js"]).toString();
   const style = Buffer.from(files["report.css"]).toString();
-  return renderDocument({ ...content, charts: defineCharts() }, { script, style, layoutWorker });
+  const notices = Buffer.from(files["report-notices.txt"]).toString();
+  return renderDocument(
+    { ...content, charts: defineCharts() },
+    { script, style, layoutWorker, notices },
+  );
 }

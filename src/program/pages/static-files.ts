@@ -15,6 +15,7 @@ import {
   type StaticFiles,
 } from "../../api/rest/dashboard/assets";
 import { IS_NATIVE } from "../process/version";
+import { LicenseNotices } from "./license-notices";
 
 const HASH_LENGTH = 16;
 const LAYOUT_WORKER = "elkjs/lib/elk-worker.min.js";
@@ -29,6 +30,7 @@ const compress = promisify(gzip);
 const inPage = (file: string): string => inSource("dashboard", file);
 const inPlayground = (file: string): string => inSource("playground", file);
 const resolvePackageFile = (file: string): string => Bun.fileURLToPath(import.meta.resolve(file));
+const inSwagger = (file: string): string => resolvePackageFile(`swagger-ui-dist/${file}`);
 
 type Bytes = Uint8Array<ArrayBuffer>;
 
@@ -47,8 +49,7 @@ function onFirstUse<Page>(build: () => Promise<Page>): () => Promise<Page> {
 export const staticFiles: StaticFiles = {
   dashboard: onFirstUse(buildDashboard),
   playground: onFirstUse(buildPlayground),
-  swagger: (name) =>
-    findEmbeddedFile(name) ?? Bun.file(resolvePackageFile(`swagger-ui-dist/${name}`)),
+  swagger: (name) => findEmbeddedFile(name) ?? Bun.file(inSwagger(name)),
 };
 
 async function buildDashboard(): Promise<Assets> {
@@ -84,9 +85,15 @@ function findEmbeddedFile(name: string): Blob | undefined {
 }
 
 /** Builds every file that a node serves, under the names that `findEmbeddedFile` looks for. */
-export async function allPageFiles(): Promise<[name: string, content: Bytes][]> {
-  const files = Object.entries({ ...(await pageFiles()), ...(await playgroundFiles()) });
+export async function allPageFiles(
+  notices: LicenseNotices,
+): Promise<[name: string, content: Bytes][]> {
+  const files = Object.entries({
+    ...(await pageFiles(notices)),
+    ...(await playgroundFiles(notices)),
+  });
   for (const name of ["swagger-ui-bundle.js", "swagger-ui.css"]) {
+    notices.addFile(inSwagger(name));
     files.push([name, await staticFiles.swagger(name).bytes()]);
   }
   return files;
@@ -98,15 +105,15 @@ async function embeddedFiles(): Promise<PageFiles> {
 }
 
 /** Bundles the dashboard from its sources. */
-export async function pageFiles(): Promise<PageFiles> {
+async function pageFiles(notices?: LicenseNotices): Promise<PageFiles> {
   // Resolved first, because throwing after a bundle has started would leave its promise unhandled.
   const workerPath = resolvePackageFile(LAYOUT_WORKER);
   const [script, style, streams, worker, icon] = await Promise.all([
-    compile(inPage("page.tsx")),
-    compile(inPage("page.css")),
-    compile(inPage("live/stream-worker.ts")),
-    compile(workerPath),
-    compile(inPage("icon.svg")),
+    compile(inPage("page.tsx"), notices),
+    compile(inPage("page.css"), notices),
+    compile(inPage("live/stream-worker.ts"), notices),
+    compile(workerPath, notices),
+    compile(inPage("icon.svg"), notices),
   ]);
   return {
     "page.js": script,
@@ -118,14 +125,19 @@ export async function pageFiles(): Promise<PageFiles> {
 }
 
 /** Returns the files of the report's page, under the names that the binary looks for. */
-export async function reportFiles() {
+export async function reportFiles(notices = new LicenseNotices()) {
   const read = (name: string, source: string): Promise<Bytes> =>
-    findEmbeddedFile(name)?.bytes() ?? compile(inSource("report/page", source));
+    findEmbeddedFile(name)?.bytes() ?? compile(inSource("report/page", source), notices);
   const [script, style] = await Promise.all([
     read("report.js", "page.tsx"),
     read("report.css", "page.css"),
   ]);
-  return { "report.js": script, "report.css": style };
+  const renderNotices = (): Bytes => {
+    notices.addFile(resolvePackageFile(LAYOUT_WORKER));
+    return new TextEncoder().encode(notices.render());
+  };
+  const licenses = (await findEmbeddedFile("report-notices.txt")?.bytes()) ?? renderNotices();
+  return { "report.js": script, "report.css": style, "report-notices.txt": licenses };
 }
 
 /** Returns the web worker that lays out statecharts. */
@@ -141,13 +153,13 @@ const outputName = (reference: string): string => parse(reference).base.replace(
 const embeddedName = (reference: string): string => `playground-${outputName(reference)}`;
 
 /** Returns the playground's HTML or a file that it names, compiled for the browser. */
-async function readPlaygroundFile(reference: string): Promise<Bytes> {
+async function readPlaygroundFile(reference: string, notices?: LicenseNotices): Promise<Bytes> {
   const embedded = findEmbeddedFile(embeddedName(reference));
   if (embedded !== undefined) return embedded.bytes();
   const isOwn = reference.startsWith(".") || !reference.includes("/");
   // Elysia parses the source text of the routes, and fails on minified code.
   const minify = reference.endsWith(".css");
-  return compile(isOwn ? inPlayground(reference) : resolvePackageFile(reference), minify);
+  return compile(isOwn ? inPlayground(reference) : resolvePackageFile(reference), notices, minify);
 }
 
 async function readPlaygroundDocument() {
@@ -156,18 +168,19 @@ async function readPlaygroundDocument() {
 }
 
 /** Bundles the playground from its sources, under the names that the binary looks for. */
-export async function playgroundFiles(): Promise<Readonly<Record<string, Bytes>>> {
+async function playgroundFiles(notices: LicenseNotices): Promise<Readonly<Record<string, Bytes>>> {
   const { references } = await readPlaygroundDocument();
   const pairs = [PLAYGROUND_DOCUMENT, ...references].map(
-    async (reference) => [embeddedName(reference), await readPlaygroundFile(reference)] as const,
+    async (reference) =>
+      [embeddedName(reference), await readPlaygroundFile(reference, notices)] as const,
   );
   return Object.fromEntries(await Promise.all(pairs));
 }
 
-async function buildPlayground(): Promise<Playground> {
+export async function buildPlayground(notices?: LicenseNotices): Promise<Playground> {
   const { html, references } = await readPlaygroundDocument();
   const pairs = references.map(async (reference) => {
-    const built = await asset(outputName(reference), await readPlaygroundFile(reference));
+    const built = await asset(outputName(reference), await readPlaygroundFile(reference, notices));
     return [reference, built] as const;
   });
   const assets = new Map(await Promise.all(pairs));
@@ -176,14 +189,17 @@ async function buildPlayground(): Promise<Playground> {
 }
 
 /** Bundles TypeScript and CSS for the browser, and returns other files unchanged. */
-async function compile(path: string, minify = true): Promise<Bytes> {
+async function compile(path: string, notices?: LicenseNotices, minify = true): Promise<Bytes> {
+  notices?.addFile(path);
   if (!/\.(?:tsx?|css)$/.test(path)) return Bun.file(path).bytes();
-  const { outputs } = await Bun.build({
+  const { metafile, outputs } = await Bun.build({
     entrypoints: [path],
     target: "browser",
     minify,
+    metafile: notices !== undefined,
     jsx: { runtime: "automatic", importSource: "preact", development: false },
   });
+  notices?.addBundle(metafile);
   const [output, ...others] = outputs;
   if (output === undefined || others.length > 0) throw new Error(`${path} must build one file`);
   return new Uint8Array(await output.arrayBuffer());

@@ -8,6 +8,8 @@ export interface PageFiles {
   readonly style: string;
   /** The web worker that lays out statecharts. */
   readonly layoutWorker: Uint8Array;
+  /** The license notices of the libraries in these files. */
+  readonly notices: string;
 }
 
 const escapeHtml = (text: string): string =>
@@ -53,6 +55,8 @@ ${paragraphs.join("\n")}
 <script type="text/plain" id="layout-worker">${gzipSync(layoutWorker).toString("base64")}</script>
 <style>${style}</style>
 <script type="module">${script}</script>
+<template id="third-party-notices">
+${escapeHtml(files.notices)}</template>
 </body>
 </html>
 `;

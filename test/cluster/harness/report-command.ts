@@ -1,5 +1,6 @@
 /** Checks that an installed `balsa` has the files of the report's page. */
 import { expect } from "bun:test";
+import { noticedNames } from "../../support/notices";
 import { parseReport } from "../../ui/report/report-file";
 import { cleanEnvironment } from "./node-process";
 
@@ -11,5 +12,6 @@ export async function expectReport(program: string, cwd: string, endpoints: stri
   const { charts, data } = parseReport(html);
   expect(data.nodes.some(({ responded }) => responded)).toBe(true);
   expect(charts.map(({ chart }) => chart)).toContain("raft");
+  expect(noticedNames(html)).toEqual(expect.arrayContaining(["elkjs", "preact"]));
   for (const text of ["What happened", ".time-control{"]) expect(html).toContain(text);
 }

@@ -8,8 +8,10 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import packageJson from "../../../package.json";
 import { DRIVERS } from "../../../scripts/client-package";
+import { NOTICES_FILE } from "../../../src/program/pages/license-notices";
 import { VERSION } from "../../../src/program/process/version";
 import { projectRoot } from "../../architecture/source";
+import { noticedNames } from "../../support/notices";
 import { EVENT_MS_MAX } from "../../support/timeouts";
 import { eventually } from "../harness/deadline";
 import { freePort } from "../harness/ports";
@@ -24,6 +26,7 @@ const { version } = packageJson;
 const full = join(release, `balsa-${version}.tgz`);
 const client = join(release, `balsa-client-${version}.tgz`);
 const binary = join(release, `balsa-${version}-${process.platform}-${process.arch}`);
+const binaryNotices = [`${binary}.NOTICES.txt`, `${binary}-native.NOTICES.txt`];
 const gitUrl = `git+file://${projectRoot}`;
 
 const npm = ["npm", "install", "--no-audit"];
@@ -96,7 +99,7 @@ async function expectClientWorks(app: string, name: string, api: string): Promis
 
 describe("the release", () => {
   test("has both packages, both binaries and their checksums", async () => {
-    const files = [binary, `${binary}-native`, full, client];
+    const files = [binary, `${binary}-native`, ...binaryNotices, full, client];
     const sums = join(release, "SHA256SUMS");
     const found = readdirSync(release).map((name) => join(release, name));
     expect(found.toSorted()).toEqual([sums, ...files].toSorted());
@@ -104,6 +107,23 @@ describe("the release", () => {
     expect(checked.match(/: OK$/gm)).toHaveLength(files.length);
     expect(await run(folder, binary, "--version")).toStartWith(VERSION);
     expect(await run(folder, `${binary}-native`, "--version")).toEndWith(" (native)\n");
+  });
+
+  test("has the license notices of what each file and the image contain", async () => {
+    const packed = (file: string, path: string) =>
+      run(folder, "tar", "-xOf", file, `package/${path}`);
+    expect(noticedNames(await packed(client, NOTICES_FILE))).toEqual(["eventsource-parser"]);
+    const libraries = ["commander", "elkjs", "elysia", "memoirist", "swagger-ui-dist", "uplot"];
+    const names = noticedNames(await packed(full, `dist/${NOTICES_FILE}`));
+    expect(names).toEqual(expect.arrayContaining(libraries));
+    const texts = binaryNotices.map((path) => readFileSync(path, "utf8"));
+    for (const text of texts) {
+      expect(noticedNames(text)).toEqual(expect.arrayContaining([...libraries, "Bun"]));
+    }
+    if (process.platform !== "linux") return;
+    const rootfs = (await run(projectRoot, process.execPath, "scripts/build-rootfs.ts")).trim();
+    const ofImage = readFileSync(join(rootfs, "system/usr/share/doc/balsa", NOTICES_FILE), "utf8");
+    expect(ofImage).toStartWith(`${texts[0]}\n===== The C library =====`);
   });
 
   test.each([
