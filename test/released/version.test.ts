@@ -26,6 +26,11 @@ test("every image tag and file name in the manual and in deploy has the version"
 });
 
 test("the list of releases and the changelog have the version", () => {
-  expect(readPage("CHANGELOG.md").match(/^## (\d.*)$/m)?.[1]).toBe(version);
+  expect(readPage("CHANGELOG.md").match(/^## (\d\S*)/m)?.[1]).toBe(version);
   expect(readPage("docs/operations/upgrades.md")).toContain(`\n| ${version} | `);
+});
+
+test("each release in the changelog has a date", () => {
+  const headings = readPage("CHANGELOG.md").match(/^## \d.*/gm);
+  expect(headings?.filter((heading) => !/ - \d{4}-\d\d-\d\d$/.test(heading))).toEqual([]);
 });
