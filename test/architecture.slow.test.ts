@@ -42,16 +42,16 @@ const manifest: Manifest = await Bun.file(join(projectRoot, "package.json")).jso
 const contributing = readFileSync(join(projectRoot, "CONTRIBUTING.md"), "utf8");
 
 const rules: Readonly<Record<string, Rule>> = {
-  "imports go down": importsGoDown,
+  "modules import only from lower layers": importsGoDown,
   "xstate stays in machines and actors": xstateStaysInItsFolders,
   "machines are pure": machinesArePure,
-  "the page is of the browser": pageIsIsolated,
+  "the dashboard imports only browser code": pageIsIsolated,
   "no node imports the playground's rule switches": playgroundIsIsolated,
   "simulated code takes time and randomness as input": timeIsInjected,
-  "functions are short": functionsAreShort,
-  "lines are narrow": linesAreNarrow,
-  "types are honest": noTypeEscapes,
-  "names say what is inside": fileNamesAreSpecific,
+  "functions have at most 60 lines": functionsAreShort,
+  "lines have at most 100 columns": linesAreNarrow,
+  "no code bypasses the type checker": noTypeEscapes,
+  "file names are specific and in kebab-case": fileNamesAreSpecific,
 };
 
 const describeAll = (violations: readonly Violation[]) => violations.map(describeViolation);
@@ -325,7 +325,7 @@ describe("code size and type safety rules", () => {
       "// biome-ignore lint/a/b: Justification: a wire format.\nconst any = !x && y != z;";
     expect(objections(noTypeEscapes, "src/a.ts", honest)).toBe(0);
   });
-  test("names", () => {
+  test("rejects generic file names and those not in kebab-case", () => {
     const bad = [
       "src/utils.ts",
       "src/api/rest/string-utils.ts",

@@ -84,7 +84,7 @@ function whyForbidden(source: Source, arrow: ImportArrow): string | null {
   if (!target.startsWith(PAGE)) return "the page reaches the API through the client alone";
   const to = folderOf(target);
   const mayLook = to === folder || FOLDERS[folder]?.includes(to) === true;
-  return mayLook ? null : `${folder} must not see ${to}`;
+  return mayLook ? null : `${folder} must not import ${to}`;
 }
 
 function namesAmiss(source: Source): readonly Violation[] {
@@ -92,7 +92,8 @@ function namesAmiss(source: Source): readonly Violation[] {
   return walk(source.program).flatMap(({ node, parent }) => {
     const name = String(node.name);
     if (!isReference(node, parent)) return [];
-    if (NODE_NAMES.has(name)) return [violationAt(source, node, `${name} is not in a browser`)];
+    if (NODE_NAMES.has(name))
+      return [violationAt(source, node, `${name} does not exist in a browser`)];
     if (isPure && BROWSER_NAMES.has(name)) {
       return [violationAt(source, node, `${name} is impure: view takes it as an input`)];
     }

@@ -1,4 +1,4 @@
-/** Every package we lean on is declared, and a person can read why. */
+/** Every dependency is declared, and CONTRIBUTING.md gives its purpose. */
 import { importsOf } from "./imports";
 import { type Source, type Violation, violationAt } from "./source";
 
@@ -9,7 +9,7 @@ export interface Manifest {
   readonly devDependencies: Readonly<Record<string, string>>;
 }
 
-/** `@scope/name/sub` → `@scope/name`; null for what the runtime itself brings. */
+/** `@scope/name/sub` → `@scope/name`; null for built-in modules. */
 function packageOf(specifier: string): string | null {
   if (specifier === "bun" || /^(node|bun):/.test(specifier)) return null;
   return specifier.split("/", specifier.startsWith("@") ? 2 : 1).join("/");

@@ -147,21 +147,21 @@ export const xstateStaysInItsFolders: Rule = (source) => {
 
 /** Returns a description of each cycle in a graph, by the cycle's first member. */
 function findCycles(arrows: ReadonlyMap<string, readonly string[]>) {
-  const circles = new Map<string, string>();
+  const cycles = new Map<string, string>();
   const done = new Set<string>();
   const visit = (path: string, trail: readonly string[]): void => {
     const start = trail.indexOf(path);
     if (start >= 0) {
-      const circle = trail.slice(start);
-      const first = [...circle].sort()[0] ?? path;
-      circles.set(first, [...circle, path].join(" → "));
+      const cycle = trail.slice(start);
+      const first = [...cycle].sort()[0] ?? path;
+      cycles.set(first, [...cycle, path].join(" → "));
     } else if (!done.has(path)) {
       for (const target of arrows.get(path) ?? []) visit(target, [...trail, path]);
       done.add(path);
     }
   };
   for (const path of arrows.keys()) visit(path, []);
-  return circles;
+  return cycles;
 }
 
 /** Finds import cycles and reports the first file of each. */
@@ -170,9 +170,9 @@ export function findImportCycles(sources: readonly Source[]) {
   const arrows = new Map(
     sources.map((source) => [withoutEnding(source.path), cycleTargets(source)]),
   );
-  return [...findCycles(arrows)].map(([target, circle]) => {
+  return [...findCycles(arrows)].map(([target, cycle]) => {
     const path = pathOf.get(target) ?? target;
-    return { path, line: 1, message: `circle: ${circle}` };
+    return { path, line: 1, message: `import cycle: ${cycle}` };
   });
 }
 

@@ -47,7 +47,11 @@ export const machinesArePure: Rule = (source) => {
   const outside = importsOf(source)
     .filter(({ specifier, target }) => target === null && !ALLOWED_PACKAGES.test(specifier))
     .map(({ node, specifier }) =>
-      violationAt(source, node, `imports ${specifier}: machines know xstate and leaves only`),
+      violationAt(
+        source,
+        node,
+        `imports ${specifier}: machines may import only xstate and leaf modules`,
+      ),
     );
   const inside = walk(source.program).flatMap(({ node, parent }) => {
     const name = impurity(node, parent);

@@ -44,15 +44,15 @@ export const functionsAreShort: Rule = (source) => {
     const own = end.line - start.line + 1 - new Set(linesOfNested(node)).size;
     return own <= FUNCTION_LINES_MAX
       ? []
-      : [violationAt(source, node, `a function of ${own} own lines: name its parts`)];
+      : [violationAt(source, node, `this function has ${own} lines of its own: split it`)];
   });
 };
 
 /** Returns how a syntax node bypasses the type checker, or null. */
-function wayRound(node: SyntaxNode): string | null {
-  if (node.type === "TSAnyKeyword") return "`any`: say what it is, or `unknown`";
+function typeEscape(node: SyntaxNode): string | null {
+  if (node.type === "TSAnyKeyword") return "`any`: use a specific type, or `unknown`";
   if (node.type === "TSNonNullExpression") return "`!`: handle the missing case, or assert it";
-  if (node.definite === true) return "`!:` : initialise it";
+  if (node.definite === true) return "`!:`: initialize it";
   return null;
 }
 
@@ -67,7 +67,7 @@ function suppression(text: string): string | null {
 export const noTypeEscapes: Rule = (source) => {
   if (!isStrict(source)) return [];
   const inCode = walk(source.program).flatMap(({ node }) => {
-    const message = wayRound(node);
+    const message = typeEscape(node);
     return message === null ? [] : [violationAt(source, node, message)];
   });
   const inComments = source.comments.flatMap(({ line, text }) => {
@@ -78,12 +78,12 @@ export const noTypeEscapes: Rule = (source) => {
 };
 
 const KEBAB_CASE = /^[a-z0-9]+(-[a-z0-9]+)*(\.[a-z0-9]+(-[a-z0-9]+)*)*$/;
-const SHAPELESS = /(^|[-./])(utils?|helpers?|managers?|misc|common)([-./]|$)/;
+const GENERIC_NAME = /(^|[-./])(utils?|helpers?|managers?|misc|common)([-./]|$)/;
 
 /** Requires a file name that identifies one concept. */
 export const fileNamesAreSpecific: Rule = ({ path }: Source) => {
   const violation = (message: string) => [{ path, line: 1, message }];
-  if (SHAPELESS.test(path)) return violation("is a drawer, not a concept: name what is in it");
+  if (GENERIC_NAME.test(path)) return violation("the name is too generic: name the subject");
   if (!path.split("/").every((part) => KEBAB_CASE.test(part))) return violation("use kebab-case");
   return [];
 };

@@ -1,12 +1,12 @@
-/** A source file as the rules of the house see it: its path, its lines and its syntax tree. */
+/** Reads and parses source files for the architecture rules. */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { parse } from "@babel/parser";
 
-/** The repository. */
+/** The root of the repository. */
 export const projectRoot = join(import.meta.dir, "..", "..");
 
-/** A node of the syntax tree, as far as the rules look into it. */
+/** A node of the syntax tree, with the fields that the rules use. */
 export interface SyntaxNode {
   readonly type: string;
   readonly loc: {
@@ -24,27 +24,27 @@ export interface Source {
   readonly comments: readonly { readonly line: number; readonly text: string }[];
 }
 
-/** A broken rule: where, and what to do about it. */
+/** The location of a violation, and how to fix it. */
 export interface Violation {
   readonly path: string;
   readonly line: number;
   readonly message: string;
 }
 
-/** Looks at one file. */
+/** Checks one file. */
 export type Rule = (source: Source) => readonly Violation[];
 
 const isNode = (value: unknown): value is SyntaxNode =>
   typeof value === "object" && value !== null && "type" in value && "loc" in value;
 
-/** Parses `text` as if it stood at `path`. Errors: a syntax error, with its position. */
+/** Parses `text` as the file `path`. Throws a syntax error with its position. */
 export function parseSource(path: string, text: string): Source {
   const plugins = path.endsWith(".tsx")
     ? (["typescript", "jsx"] as const)
     : (["typescript"] as const);
   const file = parse(text, { sourceType: "module", plugins: [...plugins] });
   const program: unknown = file.program;
-  if (!isNode(program)) throw new Error(`${path}: the parser gave no program`);
+  if (!isNode(program)) throw new Error(`${path}: the parser returned no program`);
   const comments = (file.comments ?? []).map((comment) => ({
     line: comment.loc?.start.line ?? 1,
     text: comment.value,
@@ -94,6 +94,6 @@ export const violationAt = (source: Source, node: SyntaxNode, message: string): 
   message,
 });
 
-/** One line a person can click on. */
+/** Formats a violation as `path:line message`. */
 export const describeViolation = ({ path, line, message }: Violation) =>
   `${path}:${line} ${message}`;
