@@ -9,6 +9,7 @@ import { draw, mutantsOf } from "../../scripts/mutate/sites";
 import { testFilesOf } from "../../scripts/mutate/test-files";
 import { runTests, type TestResult, type TestRunner } from "../../scripts/mutate/test-process";
 import { parseSource, projectRoot } from "../architecture/source";
+import { requires } from "../support/requirements";
 
 const SAMPLE = `export function sumBelow(limit: number): number {
   if (limit === 0) return -1;
@@ -122,7 +123,8 @@ describe("the search", () => {
   });
 });
 
-describe.if(existsSync("/proc/self/schedstat"))("a test process", () => {
+const hasCpuTimes = requires(existsSync("/proc/self/schedstat"), "/proc/self/schedstat missing");
+describe.if(hasCpuTimes)("a test process", () => {
   const root = mkdtempSync(join(tmpdir(), "balsa-mutate-test-"));
   afterAll(() => rmSync(root, { recursive: true }));
   mkdirSync(join(root, "tmp"));

@@ -11,6 +11,7 @@ import { type RunOptions, runSteps } from "../../scripts/run-tests/run-steps";
 import { type Step, selectSteps } from "../../scripts/run-tests/step";
 import { identifySettings, identifyTree } from "../../scripts/run-tests/working-tree";
 import { projectRoot } from "../architecture/source";
+import { hasPrograms, requires } from "../support/requirements";
 import { runProgram } from "../support/run-program";
 import { EVENT_MS_MAX } from "../support/timeouts";
 
@@ -201,10 +202,13 @@ describe("child processes", () => {
     await expectChildStopped();
   });
 
-  test.if(Bun.which("ps") !== null)("are stopped in a process group of their own", async () => {
-    await runAndInterrupt([shell("a", "set -m; sleep 600 & echo $! > child; : > ready; wait")]);
-    await expectChildStopped();
-  });
+  test.if(hasPrograms({ ps: "procps" }))(
+    "are stopped in a process group of their own",
+    async () => {
+      await runAndInterrupt([shell("a", "set -m; sleep 600 & echo $! > child; : > ready; wait")]);
+      await expectChildStopped();
+    },
+  );
 
   test("do not outlive their step", async () => {
     expect((await run([shell("a", "sleep 600 & echo $! > child")])).isPassed).toBe(true);
@@ -221,7 +225,8 @@ describe("the plans", () => {
     expect(guarantees.filter(({ name }) => !existsSync(join(projectRoot, name)))).toEqual([]);
   });
 
-  test("only the release check tests the native binary", () => {
+  const isCheckout = requires(existsSync(join(projectRoot, ".git")), "not a Git checkout");
+  test.if(isCheckout)("only the release check tests the native binary", () => {
     const ci = ciSteps(projectRoot);
     expect(selectSteps(ci, ["native", "mixed-kinds"])).toEqual([]);
     const [files, seeds] = selectSteps(releaseSteps(projectRoot, 1), ["native/"]);

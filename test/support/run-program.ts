@@ -1,5 +1,8 @@
 /** Runs a program to its end. */
-type Options = Pick<Bun.SpawnOptions.OptionsObject<"ignore", "pipe", "pipe">, "cwd" | "env">;
+type Options = Pick<
+  Bun.SpawnOptions.OptionsObject<"ignore", "pipe", "pipe">,
+  "cwd" | "env" | "timeout"
+>;
 
 /**
  * Does not block, as `Bun.spawnSync` does: a program that never ends would hold up the whole run,

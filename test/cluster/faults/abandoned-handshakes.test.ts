@@ -8,6 +8,7 @@ import { connect as connectTls, createSecureContext } from "node:tls";
 import { createClient } from "../../../src/client";
 import { credentialsOf } from "../../support/certificates";
 import { recordClientHello } from "../../support/client-hello";
+import { requires } from "../../support/requirements";
 import { seededRandom } from "../../support/seeded-random";
 import { EVENT_MS_MAX } from "../../support/timeouts";
 import { withCluster } from "../harness/cluster";
@@ -55,7 +56,7 @@ function abandonHandshake(port: number): Promise<unknown> {
   return new Promise((resolve) => socket.on("close", resolve));
 }
 
-test.skipIf(process.platform !== "linux")(
+test.if(requires(process.platform === "linux", "not Linux"))(
   `a node survives ${HANDSHAKES} abandoned handshakes, and closes their connections`,
   () =>
     withCluster({ size: 1 }, async (cluster) => {

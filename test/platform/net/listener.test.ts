@@ -7,6 +7,7 @@ import { connectionsMax, listen } from "../../../src/platform/net/listener";
 import { Relay } from "../../../src/platform/net/relay";
 import { credentialsOf, ours, theirs } from "../../support/certificates";
 import { recordClientHello } from "../../support/client-hello";
+import { requires } from "../../support/requirements";
 import { until } from "../../support/until";
 
 const HOST = "127.0.0.1";
@@ -102,7 +103,7 @@ describe.each([
     expect(text).toBe("anonymous");
   });
 
-  test.skipIf(process.platform !== "linux")(
+  test.if(requires(process.platform === "linux", "not Linux"))(
     "queues little for a client that stops reading, also after a renewal",
     async () => {
       const body = new Uint8Array(64 * 1024 * 1024);

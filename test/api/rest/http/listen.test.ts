@@ -2,8 +2,10 @@
 import { describe, expect, test } from "bun:test";
 import { connect, createServer } from "node:net";
 import { networkInterfaces } from "node:os";
+import { join } from "node:path";
 import { StartupError } from "../../../../src/model/errors";
 import { listenApi } from "../../../../src/program/node/client-ports";
+import { runProgram } from "../../../support/run-program";
 import { until } from "../../../support/until";
 import { replacePieces, testApi } from "../test-api";
 import { sendAndClose, serve } from "../test-server";
@@ -69,16 +71,10 @@ describe("a backup releases its copy of the state", () => {
   });
 
   test("when encoding fails", async () => {
-    const { node, url } = serve();
-    function* failing() {
-      yield new Uint8Array(8);
-      throw new Error("a fault of ours");
-    }
-    replacePieces(node, failing());
-    const response = await fetch(`${url}/v1/backup`);
-    await expect(response.bytes()).rejects.toThrow();
-    await until(() => node.pinnedCopies === 0);
-    expect(node.pinnedCopies).toBe(0);
+    const program = join(import.meta.dir, "failing-backup.ts");
+    const { stderr, stdout } = await runProgram([process.execPath, program]);
+    expect(stderr).toContain("the encoder failed");
+    expect(JSON.parse(stdout)).toEqual({ download: "rejected", pinnedCopies: 0 });
   });
 
   function* endless() {
