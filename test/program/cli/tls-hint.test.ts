@@ -59,3 +59,23 @@ test("rejects invalid or mismatched certificate files by name", async () => {
   expect(await runWith({ key: others })).toBe("2 balsa: the key does not match the certificate");
   expect(await runWith({})).toStartWith("3 ");
 });
+
+test("accepts PEM text in the variables, and never prints it", async () => {
+  const { ca, cert, key } = credentialsOf({ name: "app" });
+  const runWith = async (variables: object, ...flags: string[]) => {
+    const environment = { BALSA_CA: ca, BALSA_CERT: cert, BALSA_KEY: key, ...variables };
+    const { code, err } = await new TestCli().run(["get", "k", ...flags], { environment });
+    return `${code} ${err}`;
+  };
+  expect(await runWith({})).toStartWith("3 ");
+  expect(await runWith({ BALSA_KEY: key.replaceAll("\n", "\\n") })).toStartWith("3 ");
+  const damaged = "2 balsa: the private key in BALSA_KEY is damaged";
+  expect(await runWith({ BALSA_KEY: key.slice(0, 90) })).toBe(damaged);
+  expect(await runWith({}, "--cert", key)).toStartWith("2 balsa: --cert holds a private key and");
+  expect(await runWith({}, `--tls-key=${key}`)).toStartWith("2 balsa: unknown option '<PEM text>'");
+  const body = key.replaceAll(/-----.*-----/g, "");
+  for (const BALSA_KEY of [btoa(key), btoa(`\n${key}`), btoa(`\r\n${key}`), body]) {
+    const message = "2 balsa: expected the path of a PEM file, but got <base64 text>";
+    expect(await runWith({ BALSA_KEY })).toBe(message);
+  }
+});

@@ -21,6 +21,7 @@ describe("TLS flags", () => {
 
   const refused: readonly (readonly [args: readonly string[], message: string])[] = [
     [["--tls-cert", "c"], "--tls-key is missing"],
+    [["--tls-key", "-----BEGIN PRIVATE KEY-----\nsecret"], "but <PEM text> follows"],
     [["--tls-client-ca", "a"], "--tls-client-ca needs --tls-cert and --tls-key"],
     [["--peer-tls-ca", "a"], "--peer-tls-ca needs this node's certificate"],
     [["--peer-tls-cert", "c", "--peer-tls-key", "k"], "--peer-tls-ca is missing"],
