@@ -1,6 +1,6 @@
 /** Reads `BALSA_CA`, `BALSA_CERT` and `BALSA_KEY`, each of which is a path or PEM text. */
 
-import { PEM_BYTES_MAX } from "../base/certificates";
+import { isPemText, PEM_BYTES_MAX } from "../base/certificates";
 import type { Environment } from "../base/proxy";
 import { type Certificates, parsePem } from "./http/certificates";
 import { hasNodeModules } from "./http/host";
@@ -76,7 +76,7 @@ function isPermitted(query: object): boolean {
 /** Returns PEM text, or why the file is unreadable. Messages omit the value, which may be a key. */
 function load(option: keyof Certificates, value: string): string | Error {
   const variable = VARIABLES[option];
-  if (value.includes("-----BEGIN ")) return parsePem(option, value, variable);
+  if (isPemText(value)) return parsePem(option, value, variable);
   if (!isPermitted({ name: "read", path: value })) {
     return new Error(`${variable} is ignored, because Deno may not read its file`);
   }
