@@ -112,6 +112,17 @@ const fullHistoryRows = (columns: Columns, remark = ""): readonly Row[] => [
   ...rows(["a full history"], ["residentMiB", "peakMiB"], columns, remark),
   ...rows(["a full history, restart after a kill"], ["failoverMs"], columns, remark),
 ];
+const LOCKS = ["free, 1 caller", "free, 16 callers", "contended, 2 callers"];
+const LOCK_LOADS = [
+  ...[...LOCKS, "contended, 16 callers", "contended, 64 callers"].map(
+    (load) => `one machine, ${load}`,
+  ),
+  ...[...LOCKS, "contended, 6 callers"].map((load) => `sites, ${load}`),
+];
+const lockRows = (columns: Columns, remark = ""): readonly Row[] => [
+  ...rows(["one machine, free, 1 caller", "sites, free, 1 caller"], ["p50Ms"], columns, remark),
+  ...rows(LOCK_LOADS, ["perSecond"], columns, remark),
+];
 
 export const TABLES: readonly Table[] = [
   {
@@ -251,6 +262,12 @@ export const TABLES: readonly Table[] = [
     headlines: ["syncs of 50 ms, gets: p50", "a follower's site, locks: p50"],
   },
   {
+    id: "locks",
+    title: "Locks: on one machine, and at sites 60 ms apart",
+    rows: lockRows(ON_ETCD),
+    headlines: ["sites, free, 1 caller: p50", "one machine, contended, 16 callers: per second"],
+  },
+  {
     id: "queue",
     title: "Job queue: one node, and BullMQ on Redis",
     rows: rows(WORKERS, ["perSecond"], ON_REDIS, ", jobs"),
@@ -292,6 +309,8 @@ export const REVISION_ROWS = [
   ...rows(CONCURRENT, SERVER, GATHERED_CONTROL, ", etcd3 batched by hand, control"),
   ...rows(WORKERS, SERVER, AGAINST_BASE, ", jobs"),
   ...rows(WORKERS, SERVER, CONTROL, ", jobs, control"),
+  ...lockRows(AGAINST_BASE),
+  ...lockRows(CONTROL, ", control"),
   ...quietRows(AGAINST_BASE),
   ...quietRows(CONTROL, ", control"),
   ...millionKeysRows(AGAINST_BASE),

@@ -26,6 +26,7 @@ import { measureFailover } from "./scenarios/failover";
 import { measureFleet } from "./scenarios/fleet";
 import { measureFullHistory } from "./scenarios/full-history";
 import { measureKubernetes } from "./scenarios/kubernetes";
+import { measureLocks } from "./scenarios/locks";
 import { measureMemory } from "./scenarios/memory";
 import { measureMillionKeys } from "./scenarios/million-keys";
 import { measureQueue, measureQueueAgainst } from "./scenarios/queue";
@@ -57,6 +58,7 @@ const SCENARIOS: Record<ScenarioName, Scenario> = {
   memory: { measure: measureMemory, needs: ["node", "etcd", "redis-server"] },
   failover: { measure: measureFailover, needs: ["etcd"] },
   cloud: { measure: measureCloud, needs: ["etcd", "gcc"] },
+  locks: comparing(measureLocks),
   queue: { measure: measureQueue, against: measureQueueAgainst, needs: ["node", "redis-server"] },
   quiet: comparing(measureQuiet),
   million: comparing(measureMillionKeys),

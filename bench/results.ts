@@ -6,6 +6,7 @@ export const SCENARIO_NAMES = [
   "memory",
   "failover",
   "cloud",
+  "locks",
   "queue",
   "quiet",
   "million",

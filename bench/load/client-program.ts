@@ -6,17 +6,19 @@ import { within } from "../../test/cluster/harness/deadline";
 import { killOnExit, withoutTuning } from "../peers/daemon";
 import { projectRoot } from "../revision";
 import type { ClosedLoop, OpenLoop } from "./callers";
+import type { LockLoad } from "./lock-program";
 import type { ClientChoice, LoadReport } from "./protocol";
 import type { QueueLoad } from "./queue-program";
 
 /** The loads that each program accepts. */
 export interface ProgramLoads {
   readonly "callers-program": ClosedLoop | OpenLoop;
+  readonly "lock-program": LockLoad;
   readonly "queue-program": QueueLoad;
 }
 export type ProgramName = keyof ProgramLoads;
 
-const PROGRAMS: readonly ProgramName[] = ["callers-program", "queue-program"];
+const PROGRAMS: readonly ProgramName[] = ["callers-program", "lock-program", "queue-program"];
 /** Inside the repository, so that the programs find the peers' client libraries. */
 const FOLDER = join(projectRoot, "dist/bench");
 /** Far longer than any load takes. */

@@ -9,7 +9,7 @@ export const clientTlsOf = (account: string): ClientTls =>
 
 /** Returns the paths of the files. */
 export function writeNodeCertificate(folder: string, id: number): Record<keyof ClientTls, string> {
-  const credentials = credentialsOf({ name: `node-${id}`, hosts: ["127.0.0.1"] });
+  const credentials = credentialsOf({ name: `node-${id}`, hosts: ["127.0.0.1", "localhost"] });
   const write = (part: keyof ClientTls): string => {
     const path = join(folder, `node-${id}.${part}`);
     writeFileSync(path, credentials[part], { mode: 0o600 });

@@ -9,7 +9,7 @@ import { orderOfRound } from "../rounds";
 import { quantile } from "../statistics";
 
 const USUAL_SYNC_MS = 5;
-const ROUND_TRIP_MS = 60;
+export const ROUND_TRIP_MS = 60;
 const DISK_LOADS = [
   { name: "syncs of 5 ms", syncMs: USUAL_SYNC_MS, stallMs: 0 },
   { name: "syncs of 50 ms", syncMs: 50, stallMs: 0 },
