@@ -37,3 +37,10 @@ export function linkResolves(from: string, link: string): boolean {
   if (!existsSync(join(projectRoot, path))) return false;
   return anchor === undefined || anchorsIn(readPage(path)).has(anchor);
 }
+
+/** The first code block of a page in this language. Throws if there is none. */
+export function codeBlockOf(path: string, language: string): string {
+  const block = readPage(path).split(`\`\`\`${language}\n`)[1]?.split("```")[0];
+  if (block === undefined) throw new Error(`${path} has no ${language} block`);
+  return block;
+}

@@ -1,7 +1,7 @@
 /** Checks the files in `deploy/` with their own tools. `npm run test:kubernetes` runs the chart. */
 import { afterAll, describe, expect, test } from "bun:test";
 import { X509Certificate } from "node:crypto";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { cpSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseEnv } from "node:util";
@@ -11,6 +11,7 @@ import { readFlags } from "../../../src/program/config/flags";
 import { projectRoot } from "../../architecture/source";
 import { readPage } from "../../support/markdown";
 import { hasPrograms } from "../../support/requirements";
+import { kubernetesEndpoints } from "../harness/balancers";
 
 const folder = mkdtempSync(join(tmpdir(), "balsa-deploy-"));
 afterAll(() => rmSync(folder, { recursive: true }));
@@ -58,6 +59,21 @@ describe.skipIf(!hasPrograms({ helm: "kubernetes-helm" }, "conda-forge"))("the c
     expect(open.container.readinessProbe.httpGet.scheme).toBe("HTTP");
     expect(open.find("Secret")).toBeUndefined();
     expect(render(["tls.existingSecret=a,auth.existingSecret=b"]).find("Secret")).toBeUndefined();
+  });
+
+  test("prints the manual's endpoints in its notes, and the pods for etcd's clients", () => {
+    // `helm template` omits the notes, so a copy of the chart renders them as an object.
+    const chart = join(folder, "chart");
+    cpSync(join(projectRoot, "deploy/helm/balsa"), chart, { recursive: true });
+    const wrapper = 'notes: {{ include "balsa/templates/NOTES.txt" . | toJson }}';
+    writeFileSync(join(chart, "templates/shown.yaml"), wrapper);
+    const values = "image.repository=localhost/balsa,etcd.enabled=true";
+    const flags = ["--namespace", "default", "--set", values, "-s", "templates/shown.yaml"];
+    const { notes } = Bun.YAML.parse(run("helm", "template", "balsa", chart, ...flags));
+    const endpoints = kubernetesEndpoints();
+    expect(notes).toContain(` BALSA_ENDPOINTS=${endpoints}\n`);
+    const pods = endpoints.slice(1).map((pod) => `https://${pod.replace("8080", "2379")}`);
+    expect(notes).toContain(` ETCDCTL_ENDPOINTS=${pods}\n`);
   });
 
   test("pins the cluster, or names the one to give up", () => {
