@@ -42,7 +42,7 @@ export const kvRoutes = (keys: KeyController) =>
           key: keyFromText(params.key),
           value: await readValueBody(request, keys.clock, memory),
           lease: query.lease === undefined ? undefined : readLease(query.lease),
-          ttl: readPutTtl(query),
+          ttl: readPutTtl({ ttl: query.ttl, keep_ttl: query.keep_ttl === "true" }),
         })),
       {
         params: KeyParams,
