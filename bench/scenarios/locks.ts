@@ -14,10 +14,12 @@ interface Layout {
   readonly listenPort: ListenPort;
   /** A round lasts until every caller has had the lock, so slow links get short queues. */
   readonly contendedCallers: readonly number[];
+  /** Many times as long as a lock takes, or the wait for the last caller would decide the rate. */
+  readonly roundSeconds: number;
 }
 
 const FREE_CALLERS = [1, 16];
-const ROUND_SECONDS = 0.5;
+const WARM_UP_SECONDS = 0.5;
 
 async function compare(lab: Lab, contenders: readonly Contender[], layout: Layout): Promise<void> {
   const systems: LockSystem[] = [];
@@ -35,8 +37,8 @@ async function compare(lab: Lab, contenders: readonly Contender[], layout: Layou
   await lab.compare({
     loads: [...loadsOf("free", FREE_CALLERS), ...loadsOf("contended", layout.contendedCallers)],
     systemsOf: () => systems,
-    warmUpSeconds: () => ROUND_SECONDS,
-    seconds: ROUND_SECONDS,
+    warmUpSeconds: () => WARM_UP_SECONDS,
+    seconds: layout.roundSeconds,
     run: ({ program }, load, seconds) => program.run({ ...load, seconds }),
   });
   for (const { peer, program } of systems) {
@@ -48,8 +50,13 @@ async function compare(lab: Lab, contenders: readonly Contender[], layout: Layou
 export async function measureLocks(lab: Lab, contenders: readonly Contender[]): Promise<void> {
   const distant = behindProxies(ROUND_TRIP_MS, lab.resources);
   const layouts: readonly Layout[] = [
-    { name: "one machine", listenPort: (port) => port, contendedCallers: [2, 16, 64] },
-    { name: "sites", listenPort: distant, contendedCallers: [2, 6] },
+    {
+      name: "one machine",
+      listenPort: (port) => port,
+      contendedCallers: [2, 16, 64],
+      roundSeconds: 1,
+    },
+    { name: "sites", listenPort: distant, contendedCallers: [2, 6], roundSeconds: 3 },
   ];
   for (const layout of layouts) await compare(lab, contenders, layout);
 }
