@@ -14,12 +14,15 @@ const PROBE = {
   endsLastLease: false,
 } as const satisfies Partial<HttpRequest>;
 
+/** Bad Request, Upgrade Required, and nginx's status for plain text on a TLS port. */
+const TLS_REQUIRED: readonly number[] = [400, 426, 497];
+
 /**
- * A proxy that requires TLS rejects plain text with 400 or a redirect, and one in front of a TLS
+ * A proxy that requires TLS rejects or redirects plain text, and one in front of a TLS
  * port reports 5xx. Other errors come from a plain proxy that does not expose the probe's path.
  */
 const acceptsPlainText = ({ ok, status }: ResponseHead): boolean =>
-  ok || (status > 400 && status < 500);
+  ok || (status >= 400 && status < 500 && !TLS_REQUIRED.includes(status));
 
 export class PlainTextGuard {
   private readonly plainOrigins = new Set<string>();
