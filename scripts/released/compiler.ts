@@ -2,7 +2,7 @@
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { API, type Project } from "typescript/unstable/async";
+import { API, type Project } from "typescript/async";
 
 /** The file of each entry point, by the name under which programs import it. */
 export type Entries = Readonly<Record<string, string>>;
@@ -58,7 +58,8 @@ export async function withProject<Result>(
   writeFileSync(config, JSON.stringify({ files: [file], compilerOptions: { ...SETTINGS, paths } }));
   const api = new API({ cwd: folder });
   try {
-    const project = (await api.updateSnapshot({ openProject: config })).getProject(config);
+    const snapshot = await api.createSnapshot({ openProjects: [config] });
+    const project = snapshot.getConfiguredProject(config);
     if (project === undefined) throw new Error(`the compiler did not open ${config}`);
     return await work(project, file);
   } finally {

@@ -1,5 +1,5 @@
 /** Reads the public types of a package from the compiler into plain data. */
-import { ModifierFlags, type Node, SyntaxKind } from "typescript/unstable/ast";
+import { ModifierFlags, type Node, SyntaxKind } from "typescript/ast";
 import {
   type Checker,
   type Signature,
@@ -8,7 +8,7 @@ import {
   type Type,
   TypeFlags,
   type Symbol as TypeSymbol,
-} from "typescript/unstable/async";
+} from "typescript/async";
 import { type Entries, importLines, importName, withProject } from "./compiler";
 
 export type Shape =

@@ -69,13 +69,7 @@ export interface Cost extends Readonly<Growth> {
 
 /** The kinds of write. Their rows in `POLICY` describe them. */
 export type WriteKind =
-  | "add"
-  | "overwrite"
-  | "firstSessions"
-  | "delete"
-  | "emptyDelete"
-  | "exempt"
-  | DrainStep;
+  "add" | "overwrite" | "firstSessions" | "delete" | "emptyDelete" | "exempt" | DrainStep;
 
 /**
  * Whether an account may add `wanted` to its leases, sessions and results. They cannot be taken

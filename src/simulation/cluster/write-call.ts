@@ -4,8 +4,7 @@ import { ALWAYS, deleteTxn, IF_ABSENT, ifRevision, setTxn } from "../../model/si
 import type { Key, Revision, Value } from "../../model/types";
 
 export type Condition =
-  | { readonly kind: "revisionIs"; readonly revision: Revision }
-  | { readonly kind: "keyIsAbsent" };
+  { readonly kind: "revisionIs"; readonly revision: Revision } | { readonly kind: "keyIsAbsent" };
 
 export type WriteCall<Name = Key> = {
   readonly key: Name;

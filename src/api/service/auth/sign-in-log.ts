@@ -4,10 +4,7 @@ import type { Clock } from "../../../actors/runtime/clock";
 export const SUMMARY_MS = 60_000;
 
 export type SignInFailure =
-  | "wrong password"
-  | "unknown account"
-  | "invalid or expired token"
-  | "too many attempts";
+  "wrong password" | "unknown account" | "invalid or expired token" | "too many attempts";
 
 export type ReportFailedSignIns = (facts: {
   readonly account: string | null;
