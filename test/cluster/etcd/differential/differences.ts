@@ -431,6 +431,8 @@ export const DIFFERENCES: readonly Difference[] = [
   { quote: "Passwords are hashed", unreachable: "No reply contains a hash." },
   { quote: "cipher suites", unreachable: "The servers run without TLS." },
   { quote: "`RangeStream`", unreachable: "etcd 3.5 lacks the method." },
+  { quote: "An empty `range_end`", unreachable: "The requests omit empty fields." },
+  { quote: "has no WebSocket", unreachable: "Only unary calls use the gateway." },
   { quote: "Peer URLs", unreachable: "The Cluster service is not called." },
   { quote: "hashkv", unreachable: "The Maintenance service is not called." },
 ];
