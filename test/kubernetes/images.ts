@@ -1,5 +1,5 @@
 /** Builds the images that the kubelet needs, without a registry and outside the machine's store. */
-import { cpSync, rmSync, writeFileSync } from "node:fs";
+import { cpSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { $ } from "bun";
 import { projectRoot } from "../architecture/source";
@@ -16,9 +16,12 @@ export const RELEASED_LEVEL = 6;
 export const RELEASED_CHART = "released-chart";
 
 const PAUSE_CONTAINERFILE = `FROM scratch
-COPY busybox /busybox
-ENTRYPOINT ["/busybox", "sleep", "2147483647"]
+COPY bin /bin
+ENV PATH=/bin
+ENTRYPOINT ["/bin/sleep", "2147483647"]
 `;
+/** With these, the pause image also stands in for the manual's `busybox`. */
+const PAUSE_PROGRAMS = ["cat", "dd", "ls", "sh", "sha256sum", "sleep"];
 
 /** Writes `ARCHIVES` and `RELEASED_CHART` to `folder`. */
 export async function buildImages(folder: string): Promise<void> {
@@ -46,7 +49,9 @@ export async function buildImages(folder: string): Promise<void> {
     rmSync(released, { recursive: true });
   }
   const pause = join(folder, "pause/Containerfile");
-  await $`mkdir ${dirname(pause)} && cp ${Bun.which("busybox")} ${dirname(pause)}`;
+  const bin = join(dirname(pause), "bin");
+  await $`mkdir -p ${bin} && cp ${Bun.which("busybox")} ${bin}`;
+  for (const name of PAUSE_PROGRAMS) symlinkSync("busybox", join(bin, name));
   writeFileSync(pause, PAUSE_CONTAINERFILE);
   await build(pause, dirname(pause), PAUSE_IMAGE, ARCHIVES[2]);
 }

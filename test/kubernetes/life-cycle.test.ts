@@ -3,8 +3,9 @@ import { afterAll, beforeAll, expect, test } from "bun:test";
 import { join } from "node:path";
 import { LEVEL_MAX } from "../../src/model/levels";
 import { disableDnsCache } from "../../src/platform/net/dns";
+import { projectRoot } from "../architecture/source";
 import { readPage } from "../support/markdown";
-import { IMAGE_REPOSITORY, RELEASED_CHART, RELEASED_LEVEL } from "./images";
+import { IMAGE_REPOSITORY, PAUSE_IMAGE, RELEASED_CHART, RELEASED_LEVEL } from "./images";
 import { OneNodeCluster, S3, STEP_MS_MAX, untilPasses } from "./one-node";
 import { Traffic } from "./traffic";
 
@@ -72,10 +73,10 @@ function commandsOf(heading: string): string[] {
 }
 
 /** Runs the command in the page's text that starts with `start`. */
-function runInline(start: string): Promise<string> {
+function runInline(start: string, variables = {}): Promise<string> {
   const command = PAGE.split("`").find((text) => text.startsWith(start));
   if (command === undefined) throw new Error(`the page has no command ${start}`);
-  return cluster.shell(command);
+  return cluster.shell(command, variables);
 }
 
 /** Waits until exactly the first `count` pods are the members, all of them healthy voters. */
@@ -324,6 +325,27 @@ stage("disaster: recover a pinned cluster from one volume", async () => {
   await settle(3);
   await expectAllWrites(3);
   expect(await kubectl("exec balsa-2 -- balsa get after")).toBe("restore");
+});
+
+stage("disaster: copy the volumes out, salvage them and restore the result", async () => {
+  await kubectl("exec balsa-0 -- balsa set before salvage");
+  const [stop] = commandsOf("Recover from one volume");
+  const [copy] = commandsOf("Copy the volumes out");
+  const [save, remove, , restore] = commandsOf("Restore a backup");
+  await cluster.shell(stop);
+  for (const pod of ["balsa-0", "balsa-1", "balsa-2"]) {
+    const script = copy.replaceAll("balsa-0", pod).replace("busybox", PAUSE_IMAGE);
+    expect(await cluster.shell(script)).toContain("identity.balsa: OK");
+  }
+  const PATH = `${join(projectRoot, "dist")}:${process.env.PATH}`;
+  expect(await runInline("balsa salvage", { PATH })).toContain("no later log entry");
+
+  await cluster.shell(save);
+  await cluster.shell(remove);
+  await cluster.shell(restore, { BACKUP: await cluster.upload("rescue.backup") });
+  await settle(3);
+  await expectAllWrites(3);
+  expect(await kubectl("exec balsa-2 -- balsa get before")).toBe("salvage");
 });
 
 stage("disaster: wait after the loss of all volumes, and start empty on request", async () => {

@@ -2,6 +2,7 @@
 import { mkdirSync, openSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { networkInterfaces } from "node:os";
 import { join } from "node:path";
+import { AwsClient } from "aws4fetch";
 import { $ } from "bun";
 import { projectRoot } from "../architecture/source";
 import { Kubernetes } from "../cluster/etcd/kubernetes";
@@ -90,6 +91,20 @@ export class OneNodeCluster {
       if (!response.ok) throw new Error(`the S3 server returns ${response.status}`);
     });
     return this.#write("s3-ca.crt", ca);
+  }
+
+  /** Uploads a file of the folder to the server of `startS3`, and returns its URL. */
+  async upload(name: string): Promise<string> {
+    const signer = new AwsClient({
+      accessKeyId: S3.S3_ACCESS_KEY_ID,
+      secretAccessKey: S3.S3_SECRET_ACCESS_KEY,
+      service: "s3",
+    });
+    const body = readFileSync(this.#path(name));
+    const request = await signer.sign(`${S3.S3_ENDPOINT}/bucket/${name}`, { method: "PUT", body });
+    const response = await fetch(request, { tls: { ca: readFileSync(this.#path("s3-ca.crt")) } });
+    if (!response.ok) throw new Error(`the S3 server returns ${await response.text()}`);
+    return `s3://bucket/${name}`;
   }
 
   /** Runs `helm` in the root of the repository, and returns its output. */
