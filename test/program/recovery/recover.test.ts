@@ -355,6 +355,7 @@ describe("the recovery plan", () => {
       expect.stringContaining("any writes after entry 1 are lost"),
       "its log ends with entry 1, but it acknowledged entries up to 5, which are missing here: " +
         "another survivor may have them",
+      expect.stringContaining("run `balsa salvage`"),
     ]);
     expect(index).toBe(logIndex(6));
     const { recovered } = survivor.open();
@@ -369,6 +370,7 @@ describe("the recovery plan", () => {
     const { summary, warnings } = survivor.plan();
     expect(summary[0]).toContain("ends with entry 2 of term 1");
     expect(warnings.join()).toMatch(/damaged at byte .*after entry 2 are lost.*entries up to 5/);
+    expect(warnings.at(-1)).toContain("run `balsa salvage`");
     expect(survivor.read().mayVote).toBe(false);
     expect(contents()).toEqual(before);
   });

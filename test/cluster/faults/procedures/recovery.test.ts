@@ -41,16 +41,10 @@ procedure("lost majority, with pinned nodes, backups and a running client", asyn
   expect(await eventually("a backup", EVENT_MS_MAX, findBackup)).toContain(newId.slice(0, 16));
   expect(await operator.run("balsa backup verify backups --json")).toContain(newId);
 
-  // "Automatic removal" in membership.md describes how to read the files that c has set aside.
-  await operator.stop("abc");
-  await operator.run(`mkdir copy; cd data/c
-    for file in removed-*; do cp "$file" "../../copy/\${file#removed-}"; done`);
-  await operator.run("balsa recover --data copy --peer 10.0.0.9:9080 --yes --force");
-  operator.start(
-    "x",
-    "balsa serve --name c --peers c=10.0.0.9:9080 --api 10.0.0.9:8080 --data copy",
-  );
-  await operator.settled("10.0.0.9:8080", "c");
+  const setAside = section("recovery.md#Files that were set aside");
+  await operator.run(setAside.command("mkdir"));
+  await operator.run(setAside.command("balsa salvage"));
+  expect(await operator.run("balsa backup verify aside.backup --json")).toContain(oldId);
 });
 
 procedure("salvage of three nodes that are damaged in different entries", async (operator) => {
