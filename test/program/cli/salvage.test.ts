@@ -51,6 +51,7 @@ test("damage fails the check but not the rescue, and no input changes", async ()
   });
   const rescue = await salvage([path("data"), "--output", path("my backup")]);
   expect(rescue.code).toBe(0);
+  expect(rescue.out).toContain(`a backup above revision ${revision}, restore that instead`);
   expect(rescue.out).toContain(`balsa restore '${path("my backup")}'`);
   const verified = await new TestCli().run(["backup", "verify", path("my backup"), "--json"]);
   expect(JSON.parse(verified.out)).toMatchObject({ keys, revision });
