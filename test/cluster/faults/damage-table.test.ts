@@ -86,7 +86,7 @@ const KINDS: readonly Kind[] = [
   { name: "both snapshots", files: /^snapshot-/, change: flip(30), kept: 2 },
   { name: "one copy of the vote", files: /^hard-state/, change: flip(slotOffset(0), MARK_OFFSET) },
   { name: "the hard state", files: /^hard-state/, change: garble, kept: KEYS.length },
-  { name: "the identity", files: /^identity/, change: flip(30), kept: 2 },
+  { name: "the identity", files: /^identity/, change: flip(30), kept: KEYS.length },
   { name: "the other files", files: /^(reserve|journal|revision-times|lock)/, change: garble },
 ];
 
@@ -103,47 +103,36 @@ function prepare({ change, files, isNewestOnly }: Kind, victims: string): void {
   }
 }
 
-/** Returns the arguments of the last `balsa` command in a text. */
-const commandIn = (text: string): readonly string[] =>
-  [...text.matchAll(/`balsa ([^`]+)`/g)].at(-1)?.[1]?.split(" ") ?? [];
+/** Salvages all directories, and restores the result or else the backup. Returns the report. */
+async function salvageAll(): Promise<string> {
+  const directories = [...ALL].map((name) => pathOf(name));
+  const rescue = pathOf("rescue");
+  const { code, out } = await balsa([], ["salvage", ...directories, "--output", rescue, "--force"]);
+  expect(out).toContain(code === 0 ? `balsa restore ${rescue}` : "or restore a backup");
+  const restore = ["restore", code === 0 ? rescue : pathOf("backup")];
+  for (const name of ALL) await nodes.wipe(name);
+  for (const name of ALL)
+    nodes.startWith(name, ["--name", name, "--peers", nodes.peersOf(ALL)], restore);
+  return out;
+}
 
-/** Runs the command that `advice` names and starts the nodes. Returns what announced the repair. */
-async function follow(advice: string, survivor: string): Promise<string> {
-  const command = commandIn(advice);
-  if (command[0] === "restore") {
-    const args = command.map((word) => (word === "BACKUP" ? pathOf("backup") : word));
-    for (const name of ALL) await nodes.wipe(name);
-    for (const name of ALL)
-      nodes.startWith(name, ["--name", name, "--peers", nodes.peersOf(ALL)], args);
-    return advice;
-  }
-  const hasPath = command.includes("--data") && !command.includes("DIR");
-  const args = hasPath ? command : ["recover", "--data", pathOf(survivor)];
-  const preview = await balsa([], args);
-  const flags = /add (.+) to recover/.exec(preview.out)?.[1]?.split(" ");
-  if (flags === undefined) {
-    expect(commandIn(preview.err)[0], preview.err).toBe("restore");
-    return follow(preview.err, survivor);
-  }
-  expect(await balsa([], [...args, ...flags])).toMatchObject({ code: 0, err: "" });
-  for (const name of ALL.replace(survivor, "")) await nodes.wipe(name);
+/** Recovers the intact node c, and lets the others join it. Returns the report. */
+async function recoverSurvivor(): Promise<string> {
+  const result = await balsa([], ["recover", "--data", pathOf("c"), "--yes"]);
+  expect(result).toMatchObject({ code: 0, err: "" });
+  for (const name of "ab") await nodes.wipe(name);
   nodes.start(ALL);
-  return preview.out;
+  return result.out;
 }
 
 /** Follows the advice of node a. While c is intact, a must not recommend itself. */
 async function repair(victims: string): Promise<string> {
-  const wanted =
-    victims === ALL ? /`balsa (recover|restore|salvage)/ : /`balsa recover(`|.* on c,)/;
-  const findAdvice = () =>
-    nodes
-      .node("a")
-      .log()
-      .split("\n")
-      .find((line) => wanted.test(line)) ?? null;
-  const advice = await eventually("node a to print a command", EVENT_MS_MAX, findAdvice);
+  const advice = victims === ALL ? /`balsa salvage/ : /`balsa recover(`|.* on c,)/;
+  await eventually("node a to print a command", EVENT_MS_MAX, () =>
+    advice.exec(nodes.node("a").log()),
+  );
   await killAll();
-  return follow(advice, victims === ALL ? "a" : "c");
+  return victims === ALL ? salvageAll() : recoverSurvivor();
 }
 
 for (const kind of KINDS) {
@@ -155,7 +144,7 @@ for (const kind of KINDS) {
     await nodes.settled(ALL);
     const kept = victims === ALL ? (kind.kept ?? KEYS.length) : KEYS.length;
     if (kept < KEYS.length) {
-      expect(announcement).toMatch(/are lost, even if they were acknowledged|loses the writes/);
+      expect(announcement).toMatch(/later log entries are lost|no snapshot or log entry is usable/);
     }
     for (const name of ALL) {
       const client = nodes.client(name);
