@@ -328,6 +328,9 @@ stage("disaster: recover a pinned cluster from one volume", async () => {
 });
 
 stage("disaster: copy the volumes out, salvage them and restore the result", async () => {
+  const EARLIER = (await status()).cluster_id.slice(0, 16);
+  const list = `exec balsa-0 -- balsa backup list ${BACKUP}`;
+  await untilPasses(async () => expect(await kubectl(list)).toContain(EARLIER));
   await kubectl("exec balsa-0 -- balsa set before salvage");
   const [stop] = commandsOf("Recover from one volume");
   const [copy] = commandsOf("Copy the volumes out");
@@ -342,7 +345,7 @@ stage("disaster: copy the volumes out, salvage them and restore the result", asy
 
   await cluster.shell(save);
   await cluster.shell(remove);
-  await cluster.shell(restore, { BACKUP: await cluster.upload("rescue.backup") });
+  await cluster.shell(restore, { BACKUP: await cluster.upload("rescue.backup"), EARLIER });
   await settle(3);
   await expectAllWrites(3);
   expect(await kubectl("exec balsa-2 -- balsa get before")).toBe("salvage");
