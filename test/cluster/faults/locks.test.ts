@@ -23,8 +23,9 @@ test("balsa lock is exclusive, forwards signals and is released after a crash", 
     const token = Number(await begun(first));
     expect(token).toBeGreaterThan(0);
     const refused = await balsa(nodes, ["lock", "job", "--wait", "0ms", "--", "echo", "mine"]);
-    expect(refused).toMatchObject({ code: 1, out: "" });
     first.kill("SIGTERM");
+    const holderErrors = `the holder printed: ${await new Response(first.stderr).text()}`;
+    expect(refused, holderErrors).toMatchObject({ code: 1, out: "" });
     expect(await first.exited).toBe(7);
 
     const crashed = run('echo "$BALSA_LOCK_TOKEN"; read -r _');
