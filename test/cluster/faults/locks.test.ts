@@ -4,14 +4,15 @@ import { realMs } from "../../support/timeouts";
 import { withCluster } from "../harness/cluster";
 import { balsa, spawnBalsa } from "../harness/command";
 
+/** Only the holder that crashes has this TTL, because a busy machine could not always renew it. */
 const TTL_MS = 2_000;
 /** Time for a node to expire a lease and for a busy machine to start a program. */
 const SLACK_MS = 4_000;
 
 test("balsa lock is exclusive, forwards signals and is released after a crash", () =>
   withCluster({}, async ({ nodes }) => {
-    const run = (...command: readonly string[]) =>
-      spawnBalsa(nodes, ["lock", "job", "--ttl", `${TTL_MS}ms`, "--", "sh", "-c", ...command]);
+    const run = (script: string, ...flags: readonly string[]) =>
+      spawnBalsa(nodes, ["lock", "job", ...flags, "--", "sh", "-c", script]);
     const begun = async (child: ReturnType<typeof run>) => {
       const reader = child.stdout.getReader();
       const { value } = await reader.read();
@@ -28,7 +29,7 @@ test("balsa lock is exclusive, forwards signals and is released after a crash", 
     expect(refused, holderErrors).toMatchObject({ code: 1, out: "" });
     expect(await first.exited).toBe(7);
 
-    const crashed = run('echo "$BALSA_LOCK_TOKEN"; read -r _');
+    const crashed = run('echo "$BALSA_LOCK_TOKEN"; sleep 60', "--ttl", `${TTL_MS}ms`);
     const second = Number(await begun(crashed));
     expect(second).toBeGreaterThan(token);
     crashed.kill("SIGKILL");
