@@ -384,7 +384,7 @@ describe("the recovery plan", () => {
     erased.rig.close(erased.open());
     erased.rig.disk.lose(SEGMENT);
     for (const survivor of [erased, Survivor.withEntries(0)]) {
-      expect(() => survivor.plan()).toThrow(/recover another node, or .*`balsa restore BACKUP`/);
+      expect(() => survivor.plan()).toThrow(/`balsa salvage` .*`balsa restore BACKUP`/);
     }
   });
 

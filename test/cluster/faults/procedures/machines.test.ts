@@ -104,7 +104,10 @@ test(
       await operator.run(REPLACE.command("curl"));
 
       await operator.stop("ab");
-      await moved.run(section("machines.md#If two machines are lost").block("balsa recover"));
+      const recovery = section("machines.md#If two machines are lost");
+      await moved.run(`${recovery.block("systemctl stop").trim()} > preview || test $? = 2
+        grep "nothing was changed; add --yes to" preview`);
+      await moved.run(recovery.block("--yes"));
       for (const machine of [a, b]) await machine.install(withNewAddress);
       await expectData(a);
 
