@@ -2,6 +2,7 @@
 import { expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
+import { fullDisk } from "../checker/actions/full-disk";
 import { readOnlyDisk } from "../checker/actions/read-only-disk";
 import { EXEMPTIONS } from "../checker/exemptions";
 import { playScript, type Stage } from "../checker/mutants/script";
@@ -37,6 +38,18 @@ test("a fault allows only its own errors, on its node, while it lasts", () =>
     kit.kill(node);
     kit.boot(node);
     expect(exemptions.mayStop(node, "fsync_failed")).toBe(false);
+  }));
+
+test("corrupt memory explains a failed write only on a full disk, and until a restart", () =>
+  play(({ kit, run }) => {
+    const node = kit.node(1);
+    run.wrongCopies.add(node);
+    expect(run.exemptions.mayStop(node, "write_failed")).toBe(false);
+    fullDisk.perform(run, { node: 1, room: 0, ms: 100 }, 0);
+    expect(run.exemptions.mayStop(node, "write_failed")).toBe(true);
+    kit.kill(node);
+    kit.boot(node);
+    expect(run.exemptions.mayStop(node, "write_failed")).toBe(false);
   }));
 
 test("a lost tail excuses neither later entries, nor a lost vote, nor a stop", () =>

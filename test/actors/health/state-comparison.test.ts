@@ -143,6 +143,20 @@ describe("a node with diverged state", () => {
     expect(node.running?.actor.diagnostics().comparison?.groups).toEqual([voters(3)]);
   });
 
+  test("reports the divergence and stops if its disk has no space for the marker", () => {
+    const { cluster, lines } = clusterWith(3, [2]);
+    const node = cluster.node(nodeId(2));
+    node.disk.capacityBytes = 0;
+    cluster.run(1000);
+    expect(cluster.nodes.map(endOf)).toEqual([null, "write_failed", null]);
+    expect(lines.join("\n")).toMatch(/^2 error: .* node 2 had a different state/m);
+    // Without a marker the node keeps its data, and the next comparison detects the fault again.
+    node.disk.capacityBytes = Number.POSITIVE_INFINITY;
+    cluster.act(() => node.boot());
+    cluster.run(1000);
+    expect(cluster.nodes.map(endOf)).toEqual([null, "state_diverged", null]);
+  });
+
   test("is the only one to stop after a bit flip in memory, and recovers from its disk", () => {
     const { cluster } = clusterWith(3, []);
     const node = cluster.node(nodeId(2));

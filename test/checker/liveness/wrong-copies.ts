@@ -3,6 +3,7 @@ import type { CommandResult } from "../../../src/model/command";
 import { FatalError } from "../../../src/model/errors";
 import type { SimulatedCluster } from "../../../src/simulation/cluster/cluster";
 import type { ClusterObserver, SimulatedNode } from "../../../src/simulation/node/node";
+import { isFull } from "../actions/full-disk";
 import { CORRUPTION_DETECTED } from "../check-names";
 import { installs } from "../marks";
 import { canonicalResult } from "../models/kv-model";
@@ -43,7 +44,11 @@ export class WrongCopies {
   };
 
   add(node: SimulatedNode): void {
-    this.#run.exemptions.allowStop(node, "corruptMemory");
+    const { exemptions } = this.#run;
+    const { process } = node;
+    exemptions.allowStop(node, "corruptMemory");
+    // A node that has diverged must stop even if it cannot write the marker.
+    exemptions.allowStop(node, "noSpaceForMarker", () => node.process === process && isFull(node));
     if (!this.#sinceMs.has(node)) this.#sinceMs.set(node, this.#cluster.clock.nowMs);
   }
 
