@@ -2,7 +2,6 @@
 import { expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { fullDisk } from "../checker/actions/full-disk";
 import { readOnlyDisk } from "../checker/actions/read-only-disk";
 import { EXEMPTIONS } from "../checker/exemptions";
 import { playScript, type Stage } from "../checker/mutants/script";
@@ -40,16 +39,17 @@ test("a fault allows only its own errors, on its node, while it lasts", () =>
     expect(exemptions.mayStop(node, "fsync_failed")).toBe(false);
   }));
 
-test("corrupt memory explains a failed write only on a full disk, and until a restart", () =>
+test("corrupt memory on a full disk explains only a failed write of the marker", () =>
   play(({ kit, run }) => {
+    kit.set("key", "1").wait();
     const node = kit.node(1);
+    const { log, snapshots } = node.running;
     run.wrongCopies.add(node);
+    node.disk.capacityBytes = 0;
     expect(run.exemptions.mayStop(node, "write_failed")).toBe(false);
-    fullDisk.perform(run, { node: 1, room: 0, ms: 100 }, 0);
+    node.process.run(() => snapshots.markCorrupt({ upTo: log.lastIndex, reason: "a test" }));
+    expect(node.end).toMatchObject({ reason: { code: "write_failed" } });
     expect(run.exemptions.mayStop(node, "write_failed")).toBe(true);
-    kit.kill(node);
-    kit.boot(node);
-    expect(run.exemptions.mayStop(node, "write_failed")).toBe(false);
   }));
 
 test("a lost tail excuses neither later entries, nor a lost vote, nor a stop", () =>

@@ -150,9 +150,11 @@ describe("a node with diverged state", () => {
     cluster.run(1000);
     expect(cluster.nodes.map(endOf)).toEqual([null, "write_failed", null]);
     expect(lines.join("\n")).toMatch(/^2 error: .* node 2 had a different state/m);
-    // Without a marker the node keeps its data, and the next comparison detects the fault again.
+    // Without a marker the node replays its log, and the next comparison detects the repeated fault.
     node.disk.capacityBytes = Number.POSITIVE_INFINITY;
     cluster.act(() => node.boot());
+    expect(node.running?.recovered.discarded).toBeNull();
+    expect(node.running?.recovered.entries.length).toBeGreaterThan(0);
     cluster.run(1000);
     expect(cluster.nodes.map(endOf)).toEqual([null, "state_diverged", null]);
   });

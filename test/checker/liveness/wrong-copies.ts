@@ -3,6 +3,8 @@ import type { CommandResult } from "../../../src/model/command";
 import { FatalError } from "../../../src/model/errors";
 import type { SimulatedCluster } from "../../../src/simulation/cluster/cluster";
 import type { ClusterObserver, SimulatedNode } from "../../../src/simulation/node/node";
+import { CORRUPTION_MARKER_FILE } from "../../../src/store/directory/corruption-marker";
+import { RESERVE_FILE } from "../../../src/store/directory/reserve";
 import { isFull } from "../actions/full-disk";
 import { CORRUPTION_DETECTED } from "../check-names";
 import { installs } from "../marks";
@@ -13,6 +15,13 @@ import type { Run } from "../run";
 const DETECTION_MS_MAX = 3000;
 
 const resultKey = (result: CommandResult): string => `${result.index} ${canonicalResult(result)}`;
+
+/** Whether the node stopped because the marker did not fit, even after it released its reserve. */
+function hadNoSpaceForMarker(node: SimulatedNode): boolean {
+  const { disk, end } = node;
+  if (end?.kind !== "stopped" || !isFull(node) || disk.has(RESERVE_FILE)) return false;
+  return end.reason instanceof FatalError && end.reason.message.includes(CORRUPTION_MARKER_FILE);
+}
 
 export class WrongCopies {
   readonly #cluster: SimulatedCluster;
@@ -48,7 +57,8 @@ export class WrongCopies {
     const { process } = node;
     exemptions.allowStop(node, "corruptMemory");
     // A node that has diverged must stop even if it cannot write the marker.
-    exemptions.allowStop(node, "noSpaceForMarker", () => node.process === process && isFull(node));
+    const lasts = () => node.process === process && hadNoSpaceForMarker(node);
+    exemptions.allowStop(node, "noSpaceForMarker", lasts);
     if (!this.#sinceMs.has(node)) this.#sinceMs.set(node, this.#cluster.clock.nowMs);
   }
 
