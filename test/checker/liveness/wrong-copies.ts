@@ -5,6 +5,7 @@ import type { SimulatedCluster } from "../../../src/simulation/cluster/cluster";
 import type { ClusterObserver, SimulatedNode } from "../../../src/simulation/node/node";
 import { CORRUPTION_MARKER_FILE } from "../../../src/store/directory/corruption-marker";
 import { RESERVE_FILE } from "../../../src/store/directory/reserve";
+import { NoSpaceError } from "../../../src/store/ports";
 import { isFull } from "../actions/full-disk";
 import { CORRUPTION_DETECTED } from "../check-names";
 import { installs } from "../marks";
@@ -20,7 +21,9 @@ const resultKey = (result: CommandResult): string => `${result.index} ${canonica
 function hadNoSpaceForMarker(node: SimulatedNode): boolean {
   const { disk, end } = node;
   if (end?.kind !== "stopped" || !isFull(node) || disk.has(RESERVE_FILE)) return false;
-  return end.reason instanceof FatalError && end.reason.message.includes(CORRUPTION_MARKER_FILE);
+  if (!(end.reason instanceof FatalError)) return false;
+  const { cause, message } = end.reason;
+  return cause instanceof NoSpaceError && message.includes(CORRUPTION_MARKER_FILE);
 }
 
 export class WrongCopies {
