@@ -150,7 +150,7 @@ describe("a node with diverged state", () => {
     cluster.run(1000);
     expect(cluster.nodes.map(endOf)).toEqual([null, "write_failed", null]);
     expect(lines.join("\n")).toMatch(/^2 error: .* node 2 had a different state/m);
-    // Without a marker the node replays its log, and the next comparison detects the repeated fault.
+    // Without a marker, the node replays its log, and the next comparison detects the fault again.
     node.disk.capacityBytes = Number.POSITIVE_INFINITY;
     cluster.act(() => node.boot());
     expect(node.running?.recovered.discarded).toBeNull();
