@@ -1,8 +1,9 @@
 /** Routes for locks and elections. An election is a lock whose holder publishes a value. */
 
 import { Elysia } from "elysia";
+import { assert } from "../../../base/assert";
 import { utf8Bytes } from "../../../base/bytes";
-import type { LeaderMessage, LockEntry } from "../../../model/service-request";
+import type { HeldLock, LeaderMessage, LockEntry } from "../../../model/service-request";
 import { revision } from "../../../model/types";
 import type { Credentials, Service } from "../../service/service";
 import { keyFromText } from "../../service/validation";
@@ -63,9 +64,8 @@ export const lockRoutes = ({ service, keepOpen, replies, streams }: LockRoutePar
     const lock = { kind: "lock", name: keyFromText(name), waitMs, idempotencyKey } as const;
     const body = await readLockBody(request, service.clock);
     keepOpen(request);
-    const { key, lease, token } = await service.call(credentials, { ...lock, ...body }, options);
-    const fields = { name, ...toKeyFields(key), token, ...grantedLeaseFields(lease) };
-    return replies.json(responseJson(LockResponse, fields));
+    const held = await service.call(credentials, { ...lock, ...body }, options);
+    return replies.json(heldLockJson(name, held));
   };
   const release = async ({ credentials, params: { name }, query }: ReleaseContext) => {
     const unlock = {
@@ -179,6 +179,12 @@ const releaseRoute = (summary: string) => ({
 });
 
 const nameMember = (name: string): string => `"name":${JSON.stringify(name)}`;
+
+export function heldLockJson(name: string, { key, lease: { id, ttlMs }, token }: HeldLock): string {
+  assert(ttlMs !== null, "the renewal of a lock request is optional only in the etcd API");
+  const fields = { name, ...toKeyFields(key), token, ...grantedLeaseFields({ id, ttlMs }) };
+  return responseJson(LockResponse, fields);
+}
 
 export const leaderJson = (name: string, leader: LockEntry | null): string =>
   `{${nameMember(name)},"leader":${entryJson(leader)}}`;

@@ -423,6 +423,7 @@ export const DIFFERENCES: readonly Difference[] = [
       /invalid user ID or password/.test(balsa.error),
   },
   { quote: "1 higher than in Balsa's API", unreachable: "It needs Balsa's API." },
+  { quote: "rewrites its key once", unreachable: "The Lock service is not called." },
   { quote: "appear as keys without a lease", unreachable: "It needs Balsa's API." },
   { quote: "`user get` does not show", unreachable: "It needs Balsa's API." },
   { quote: "is compacted automatically", unreachable: "It needs an hour or a restore." },
