@@ -107,6 +107,8 @@ class Supervisor {
     try {
       signal.throwIfAborted();
       adoptOrphans();
+      // Starting the watchdog takes time. After a stall there, only the clock shows the loss.
+      if (this.#options.remainingMs?.() === 0) return 1;
       this.#pid = spawnCommand(command, inheritance);
       for (this.#poll(); this.#exitCode === null && !signal.aborted; this.#poll()) {
         await this.#pause(RUNNING_POLL_MS);

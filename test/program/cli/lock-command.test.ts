@@ -11,12 +11,12 @@ const folder = mkdtempSync(join(tmpdir(), "balsa-lock-"));
 afterAll(() => rmSync(folder, { recursive: true }));
 
 /** Supervises `command`. Closing standard input simulates the loss of the lock. */
-function supervise(command) {
+function supervise(command, remainingMs = 1_000) {
   const program = `
     import { runChild } from ${JSON.stringify(CHILD)};
     const lost = new AbortController();
     Bun.stdin.text().then(() => lost.abort());
-    const options = { signal: lost.signal, variables: {}, remainingMs: () => 1_000 };
+    const options = { signal: lost.signal, variables: {}, remainingMs: () => ${remainingMs} };
     options.onLeftovers = (pids) => console.error("left", ...pids);
     process.exit(await runChild(${JSON.stringify(command)}, options));`;
   const streams = { stdin: "pipe", stdout: "pipe", stderr: "pipe" };
@@ -139,4 +139,9 @@ test("a script without #! runs in a shell, and a missing program is an error", a
   expect(await supervise([join(folder, "plain"), "6"]).exited).toBe(6);
   const missing = await supervise([join(folder, "missing")]).stderr.text();
   expect(missing).toContain("missing cannot be run: there is no such program");
+});
+
+test("does not start the command if the lease has run out before its signal is aborted", async () => {
+  const supervisor = supervise(["echo", "started"], 0);
+  expect([await supervisor.exited, await supervisor.stdout.text()]).toEqual([1, ""]);
 });

@@ -1,0 +1,99 @@
+/** Leases and locks whose requests are slow, or whose process stalls. */
+import { expect, test } from "bun:test";
+import { createClient } from "../../../src/client";
+import { FakeNetwork, fakeResponse, problem } from "../fake-network";
+
+const A = "http://a:1";
+const ttlMs = 2_000;
+
+/** The cluster's clock stands still, so its leases outlast every stall of the client. */
+function world() {
+  const network = new FakeNetwork();
+  const client = createClient({ endpoints: [A], surroundings: network.surroundings });
+  /** A request that the node serves while the client stalls for this fraction of the TTL. */
+  const stalled = (fraction) => async (request) => {
+    const response = await network.backend.api.handle(request);
+    const copy = new Response(await response.text(), response);
+    network.stop(fraction * ttlMs);
+    return copy;
+  };
+  const count = (pattern) => network.requests.filter((line) => pattern.test(line)).length;
+  return { client, count, network, stalled };
+}
+
+const untilAborted = (signal) =>
+  new Promise((resolve) => signal.addEventListener("abort", resolve));
+
+test("a lease needs one request if its grant is quick", async () => {
+  const { client, network, stalled } = world();
+  network.script(A, stalled(0.3), "up");
+  await network.settle(client.lease({ ttlMs }));
+  expect(network.requests).toHaveLength(1);
+});
+
+test.each([
+  ["its grant", [0.95]],
+  ["its grant and a renewal", [0.95, 0.95]],
+])("a lease is kept if %s took nearly the whole TTL", async (_, fractions) => {
+  const { client, network, stalled } = world();
+  network.script(A, ...fractions.map(stalled), "up");
+  const lease = await network.settle(client.lease({ ttlMs }));
+  expect(lease.remainingMs()).toBeGreaterThan(ttlMs / 2);
+  await network.settle(network.passes(2 * ttlMs));
+  expect(lease.signal.aborted).toBe(false);
+});
+
+test("`lease` throws instead of returning a lease that is already lost", async () => {
+  const { client, count, network, stalled } = world();
+  network.script(A, stalled(0.95), "refused");
+  await expect(network.settle(client.lease({ ttlMs }))).rejects.toMatchObject({
+    code: "unreachable",
+  });
+  expect(count(/DELETE \/v1\/leases/)).toBeGreaterThan(0);
+});
+
+test.each(["lock", "elect"])("%s keeps its lease through a slow renewal", async (kind) => {
+  const { client, count, network, stalled } = world();
+  network.script(A, "up", stalled(0.55), stalled(1.2), "up");
+  const work = (_token, signal, _key, lease) => [signal.aborted, lease.remainingMs() > ttlMs / 2];
+  expect(await network.settle(client[kind]("job", work, { ttlMs }))).toEqual([false, true]);
+  expect(count(/POST \/v1\/leases\?/)).toBe(1);
+});
+
+test("work never starts on an overdue lease, whichever microtask blocks before it", async () => {
+  for (let hops = 0; hops < 60; hops++) {
+    const { client, network, stalled } = world();
+    const blockLater = async (request) => {
+      const response = await stalled(0)(request);
+      const text = await response.text();
+      const read = async () => {
+        let later = Promise.resolve();
+        for (let hop = 0; hop < hops; hop++) later = later.then(() => {});
+        void later.then(() => network.stop(ttlMs));
+        return text;
+      };
+      return Object.assign(new Response(text, response), { text: read });
+    };
+    network.script(A, "up", blockLater, "up");
+    let leftMs = 0;
+    const work = (_token, _signal, _key, lease) => {
+      leftMs = lease.remainingMs();
+    };
+    // A block after the start is reported as a loss.
+    await network.settle(client.lock("job", work, { ttlMs })).catch(() => {});
+    expect([hops, leftMs > ttlMs / 10]).toEqual([hops, true]);
+    expect(network.now).toBeGreaterThanOrEqual(ttlMs);
+  }
+});
+
+test("a renewal that falls back from its batch still ends at 90 % of the TTL", async () => {
+  const { client, network } = world();
+  const [lease] = await network.settle(Promise.all([1, 2].map(() => client.lease({ ttlMs }))));
+  const refuseLate = () => {
+    network.stop(0.4 * ttlMs);
+    return fakeResponse(405, problem(405, "method_not_allowed"));
+  };
+  network.script(A, refuseLate, "frozen");
+  await network.settle(untilAborted(lease.signal));
+  expect(network.now).toBeLessThanOrEqual(0.9 * ttlMs);
+});
