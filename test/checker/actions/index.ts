@@ -11,6 +11,7 @@ import { clientFault } from "./client-fault";
 import { clog } from "./clog";
 import { compactHistory } from "./compact-history";
 import { concurrentChanges } from "./concurrent-changes";
+import { contenders } from "./contenders";
 import { corruptCompared } from "./corrupt-compared";
 import { corruptMemory } from "./corrupt-memory";
 import { crash } from "./crash";
@@ -148,4 +149,5 @@ export const actionKinds: readonly ActionKind[] = [
   movers,
   editJobs,
   limitRequest,
+  contenders,
 ];

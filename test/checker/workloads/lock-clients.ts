@@ -72,11 +72,13 @@ export class LockClients {
     const work: Work<void> = async (token, signal, key, lease) => {
       leaseHolders.relyOn(`0x${key.slice(name.length + 1)}`, () => lease.remainingMs());
       this.#checkLockOrder(name, { key, token });
+      const release = this.#run.heldLocks.hold({ key, token });
       if (isElection) {
         this.#proclaim(host, node, name, { key, token }).catch(programs.tolerate);
         this.#observe(client, name, token, signal).catch(programs.tolerate);
       }
       await this.#work(host, options, signal);
+      release();
     };
     await client[isElection ? "elect" : "lock"](name, work, { ttlMs, waitMs, value: host.name });
   }
@@ -89,10 +91,12 @@ export class LockClients {
     if (held === null) return;
     this.#run.leaseHolders.relyOn(held.lease, () => sentMs + ttlMs - host.surroundings.nowMs());
     this.#checkLockOrder(name, held);
+    const release = this.#run.heldLocks.hold(held);
     const other = this.#run.programs.anyNode(host);
     const { holder } = (await curl(host, other, `GET /v1/locks/${name}`)) ?? {};
     if (holder && holder.token < held.token) this.#violate(`${holder.key} is shown as the holder`);
     await this.#work(host, options);
+    release();
     if (await curl(host, other, `DELETE /v1/locks/${name}?token=${held.token}`)) {
       this.#checkReleased(name, held);
     }
@@ -121,7 +125,9 @@ export class LockClients {
       ({ key, token }) => key === keyOfEtcd(won.key) && token <= revisionIn(won),
     );
     if (held) this.#checkLockOrder(options.name, held);
+    const release = this.#run.heldLocks.hold(held ?? { key: keyOfEtcd(won.key) });
     await this.#work(host, options);
+    release();
     const released = await programs.retryEtcd(host, { first }, "/v3lockpb.Lock/Unlock", won);
     if (held && released) this.#checkReleased(options.name, held);
   }
@@ -144,6 +150,7 @@ export class LockClients {
     const { leader } = won;
     const held = { key: keyOfEtcd(leader.key), token: leader.rev - 1 };
     this.#checkLockOrder(options.name, held);
+    const release = this.#run.heldLocks.hold(held);
     this.#observeByEtcd(host, options.name, held.token).catch(programs.tolerate);
     const value = `${host.name} leads`;
     const proclamation = { leader, value: keyBytes(value) };
@@ -151,6 +158,7 @@ export class LockClients {
       this.#checkProclaimed(held, value);
     }
     await this.#work(host, options);
+    release();
     if (await programs.retryEtcd(host, { first }, `${ELECTION}/Resign`, { leader })) {
       this.#checkReleased(options.name, held);
     }
