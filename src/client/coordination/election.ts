@@ -5,6 +5,7 @@ import { isClientError } from "../model/errors";
 import { failure } from "../model/events";
 import { isTransient } from "../streams/event-stream";
 import { isRetryableLockError, type LockOptions, type Work } from "./locks";
+import type { Lease } from "./renewed-lease";
 
 export interface ElectOptions extends LockOptions {
   /**
@@ -15,11 +16,19 @@ export interface ElectOptions extends LockOptions {
   readonly rejoin?: boolean | undefined;
 }
 
+/** Like `Work`, with the whole lease. */
+export type LeasedWork<Result> = (
+  token: number,
+  signal: AbortSignal,
+  key: string,
+  lease: Lease,
+) => Result | Promise<Result>;
+
 interface Candidate<Result> {
   readonly name: string;
   readonly work: Work<Result>;
   /** Waits for the leadership, calls its argument, and resigns. */
-  readonly runTerm: (work: Work<Result>) => Promise<Result>;
+  readonly runTerm: (work: LeasedWork<Result>) => Promise<Result>;
 }
 
 /** Returns the result of the first call of `work` that finishes while the candidate leads. */
@@ -33,11 +42,13 @@ export function campaign<Result>(
   const election = { source: "election", name } as const;
   let hasLed = false;
   let term: "waiting" | "leading" | "lost" | "failed" = "waiting";
-  const lead: Work<Result> = async (token, lost, key, lease) => {
+  const lead: LeasedWork<Result> = async (token, lost, key, lease) => {
     hasLed = true;
     term = "leading";
     emit({ ...election, type: "elected", message: `elected with the token ${token}` });
     try {
+      // A listener of the event may have blocked.
+      lease.assertKept();
       return await work(token, lost, key, lease);
     } catch (error) {
       // Work that is aborted can throw anything, such as the `AbortError` of a timer.

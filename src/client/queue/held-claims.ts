@@ -2,7 +2,7 @@
 
 import { clientError, contextWithoutAttempt } from "../http/error-mapping";
 import type { Claim } from "./claims";
-import type { JobRunner, Outcome } from "./job-runner";
+import type { JobRunner, KeptSession, Outcome } from "./job-runner";
 
 export interface Held {
   claim: Claim;
@@ -78,7 +78,7 @@ export class HeldClaims {
   }
 
   /** Starts the handler of a claim that has its job. */
-  start(held: Held): void {
+  start(held: Held, session: KeptSession): void {
     if (held.claim.job === null) {
       const error = new Error("the job's value was deleted");
       this.finish(held, { disposition: { type: "missing" }, failed: { error } });
@@ -86,7 +86,7 @@ export class HeldClaims {
     }
     this.unstarted.delete(held);
     held.abort = new AbortController();
-    void this.runner.run(held.claim, held.abort.signal, (outcome) => {
+    void this.runner.run(held.claim, { session, signal: held.abort.signal }, (outcome) => {
       if (!held.abort?.signal.aborted) this.finish(held, outcome);
       this.onChange();
     });

@@ -13,12 +13,15 @@ import {
   type PostponeOptions,
   type WorkerSettings,
 } from "./options";
+import type { WorkerSession } from "./worker-session";
 
 /** How an attempt has ended. */
 export interface Outcome {
   readonly disposition: Disposition;
   readonly failed: { readonly error: unknown } | null;
 }
+
+export type KeptSession = Pick<WorkerSession, "assertKept">;
 
 const COMPLETED: Outcome = { disposition: { type: "completed" }, failed: null };
 
@@ -37,7 +40,11 @@ export class JobRunner {
   }
 
   /** Calls the handler, and `done` in the same step in which its slot becomes free. */
-  async run(claim: Claim, signal: AbortSignal, done: (outcome: Outcome) => void): Promise<void> {
+  async run(
+    claim: Claim,
+    { session, signal }: { readonly session: KeptSession; readonly signal: AbortSignal },
+    done: (outcome: Outcome) => void,
+  ): Promise<void> {
     const { id, attempts: attempt, revision: token } = claim;
     this.running.add(claim);
     this.report("started", claim, null);
@@ -51,6 +58,8 @@ export class JobRunner {
       outcome = { disposition: { type: "postponed", delayMs }, failed: null };
     };
     try {
+      // A listener of the event, or any code since the last renewal, may have blocked.
+      session.assertKept();
       const conditions = this.store.conditionsOf(claim).map(withFullKey);
       const value = claim.job?.value ?? null;
       const job = { id, value, attempt, token, claim: conditions, postpone };

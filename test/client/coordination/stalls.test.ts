@@ -97,3 +97,43 @@ test("a renewal that falls back from its batch still ends at 90 % of the TTL", a
   await network.settle(untilAborted(lease.signal));
   expect(network.now).toBeLessThanOrEqual(0.9 * ttlMs);
 });
+
+test("`lease` throws if its slow grant has expired", async () => {
+  const { client, network, stalled } = world();
+  network.script(A, stalled(0.55), () => fakeResponse(404, problem(404, "lease_not_found")));
+  await expect(network.settle(client.lease({ ttlMs }))).rejects.toMatchObject({
+    code: "lease_not_found",
+  });
+});
+
+test("`lease` returns a lease with time left although its renewal has timed out", async () => {
+  const { client, network, stalled } = world();
+  network.script(A, stalled(0.55), "frozen");
+  const lease = await network.settle(client.lease({ ttlMs, timeoutMs: 0.6 * ttlMs }));
+  expect(lease.signal.aborted).toBe(false);
+});
+
+test("a leader whose listener has blocked campaigns again before it works", async () => {
+  const { client, network } = world();
+  let terms = 0;
+  const onEvent = ({ type }) => type === "elected" && ++terms === 1 && network.stop(1.5 * ttlMs);
+  const work = (_token, _signal, _key, lease) => [terms, lease.remainingMs() > ttlMs / 2];
+  const elected = client.elect("job", work, { onEvent, rejoin: true, ttlMs });
+  expect(await network.settle(elected)).toEqual([2, true]);
+});
+
+test("a worker whose listener has blocked does not call its handler", async () => {
+  const { client, network } = world();
+  const queue = client.queue("q");
+  await network.settle(queue.add(1));
+  const abandoned = Promise.withResolvers();
+  const onEvent = ({ type }) => {
+    if (type === "started") network.stop(1.5 * ttlMs);
+    if (type === "abandoned") abandoned.resolve();
+  };
+  let calls = 0;
+  const worker = await network.settle(queue.work(() => calls++, { onEvent, ttlMs }));
+  await network.settle(abandoned.promise);
+  expect(calls).toBe(0);
+  await network.settle(worker.close());
+});

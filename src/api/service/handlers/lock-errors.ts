@@ -15,6 +15,9 @@ export function withUnknownOutcome(error: unknown): unknown {
   return new RequestError(error.code, { ...error.facts, outcome: "unknown" });
 }
 
+export const leaseEnded = (): RequestError =>
+  refused("lease_not_found", "the lease expired while waiting for the lock");
+
 /** The error for a lock that is not free. */
 export function lockUnavailable(queue: LockQueue, own?: LockEntry): RequestError {
   const { first } = queue;
