@@ -12,6 +12,7 @@ import {
   ROOT_ROLE,
   type Role,
 } from "./account";
+import type { Command } from "./command";
 import { ALL_KEYS, combineRights, covers, type EffectiveRights, intersect } from "./rights";
 import type { KeySpan, Txn } from "./txn";
 import type { TxnSummary } from "./txn-summary";
@@ -59,6 +60,13 @@ export class AccessTable {
     const account = this.#byToken.get(hash);
     return account && this.get(account.id);
   }
+  /** The account that a verified client certificate with this common name signs in to. */
+  withCertificate(name: string): Principal | undefined {
+    const account = this.named(name);
+    const accepts =
+      account?.authMethod.kind === "certificate" || account?.stored.acceptsCertificate;
+    return accepts ? account : undefined;
+  }
   rolesOf({ roles = [] }: Account): Role[] {
     return roles.flatMap((name) => this.#roles.get(name) ?? []);
   }
@@ -87,6 +95,19 @@ export const OPERATOR = accountId(Number.MAX_SAFE_INTEGER);
  * commands from the same ones that a node issues itself.
  */
 export const ANONYMOUS = accountId(Number.MAX_SAFE_INTEGER - 1);
+
+/**
+ * Commands that nodes propose themselves, including batches of already authorized renewals. They
+ * are applied without an account, so this list may change only with a new level.
+ */
+export const isInternalCommand = (command: Command | { readonly op: "set" | "delete" }): boolean =>
+  command.op === "raiseLevel" ||
+  command.op === "finishRestore" ||
+  command.op === "evictResults" ||
+  command.op === "expireKeys" ||
+  command.op === "compact" ||
+  command.op === "renew" ||
+  (command.op === "revoke" && command.isExpiry);
 
 export const isExpired = (
   { authMethod }: Pick<Account, "authMethod">,

@@ -86,6 +86,15 @@ export function covers(ranges: readonly KeyRange[], span: KeySpan): boolean {
   return span.end === null ? span.key < limit : span.end !== "" && span.end <= limit;
 }
 
+/** The keys that lie in both lists. */
+export const intersection = (one: readonly KeyRange[], other: readonly KeyRange[]): KeyRange[] =>
+  one.flatMap((a) => other.map((b) => overlap(a, b)).filter((range) => !isEmptySpan(range)));
+
+const overlap = (a: KeyRange, b: KeyRange): KeyRange => ({
+  key: byKey(a, b) > 0 ? a.key : b.key,
+  end: a.end === "" || (b.end !== "" && b.end < a.end) ? b.end : a.end,
+});
+
 /** Whether some key lies in both lists: then a range of one starts within a range of the other. */
 export const intersect = (one: readonly KeyRange[], other: readonly KeyRange[]): boolean =>
   one.some(({ key }) => covers(other, { key, end: null })) ||

@@ -12,6 +12,7 @@ import { fromLongForm } from "../../codec/single-key";
 import type { Principal } from "../../model/access";
 import {
   hasClusterRight,
+  isInternalCommand,
   mayChange,
   mayPutPartially,
   mayShareLease,
@@ -73,16 +74,6 @@ export function isAllowed(
       return false;
   }
 }
-
-/** Commands that nodes propose themselves, including batches of already authorized renewals. */
-const isInternalCommand = (command: StoredCommand): boolean =>
-  command.op === "raiseLevel" ||
-  command.op === "finishRestore" ||
-  command.op === "evictResults" ||
-  command.op === "expireKeys" ||
-  command.op === "compact" ||
-  command.op === "renew" ||
-  (command.op === "revoke" && command.isExpiry);
 
 function* mayUseAll(state: KvState, account: Principal, ids: readonly LeaseId[]): Sliced<boolean> {
   for (const id of new Set(ids)) {

@@ -73,7 +73,7 @@ export function testEtcd(options: TestApiOptions = {}) {
       const authMethod = { kind: "password", password: "secret" };
       await send({ kind: "addAccount", name, rights, authMethod });
     }
-    return (await send({ kind: "enableAuth", administrator: "admin" })).administrator.token;
+    return (await send({ kind: "enableAuth", administrator: "admin" })).administrator?.token;
   };
   return { enableAuth, service, internalErrors, node, calls, call, put, range, refusal, txn };
 }

@@ -44,6 +44,9 @@ export class MemoryHolders {
       return null;
     }
     const { account = NO_ACCOUNT } = await this.#service.authenticate(credentials);
+    // Callers whose accounts are not applied yet have different rights, so they share no scan.
+    if (account === NO_ACCOUNT && node.pendingAccess.length > 0)
+      return this.#read(credentials, { skipsKeys: true });
     const accessIndex = node.access.index;
     if (accessIndex !== this.#accessIndex) this.#scans.clear();
     this.#accessIndex = accessIndex;

@@ -10,14 +10,7 @@ import type { Caller, Handlers } from "../caller";
 const LOCAL_VIEW_TIMEOUT_MS = 1;
 const MEMBERS = { kind: "members" } as const;
 
-export const memberHandlers: Handlers<
-  "changeMembers" | "transferLeadership" | "member" | "addMember" | "updateMember"
-> = {
-  changeMembers: (caller, request, timeoutMs) =>
-    caller.execute(request, timeoutMs, caller.operatorId),
-  transferLeadership: (caller, request, timeoutMs) =>
-    caller.execute(request, timeoutMs, caller.operatorId),
-
+export const memberHandlers: Handlers<"member" | "addMember" | "updateMember"> = {
   member: async (caller, { id }, timeoutMs) => findMember(await caller.run(MEMBERS, timeoutMs), id),
 
   async addMember(caller, request, timeoutMs) {
