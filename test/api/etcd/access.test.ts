@@ -1,116 +1,31 @@
 /** Authentication and authorization in etcd's API. */
 import { expect, test } from "bun:test";
-import { METHODS, type MethodPath } from "../../../src/api/etcd/protocol/methods";
-import { type CallContext, GrpcError, STATUS } from "../../../src/api/grpc/calls";
+import type { MethodPath } from "../../../src/api/etcd/protocol/methods";
+import { type CallContext, STATUS } from "../../../src/api/grpc/calls";
 import type { Rights } from "../../../src/model/account";
 import type { Key } from "../../../src/model/types";
 import { testNode } from "../rest/test-node";
+import { outcomeOf, sampleOf } from "./method-rights";
 import { bytes, complete, contextOf, testEtcd, textOf } from "./test-calls";
 
 const AUTHENTICATE = "/etcdserverpb.Auth/Authenticate";
 const RANGE = "/etcdserverpb.KV/Range";
 const app = { key: bytes("app/a") };
-const lock = { name: bytes("app") };
-const leader = { key: bytes("app/1"), rev: 2 };
-
-/** The methods that need no rights, and sample requests for all others. */
-const OPEN: readonly MethodPath[] = [
-  "/etcdserverpb.Cluster/MemberList",
-  "/etcdserverpb.Lease/LeaseGrant",
-  "/etcdserverpb.Lease/LeaseKeepAlive",
-  "/etcdserverpb.Lease/LeaseRevoke",
-  "/etcdserverpb.Lease/LeaseTimeToLive",
-  "/etcdserverpb.Maintenance/Alarm",
-  "/etcdserverpb.Maintenance/Status",
-];
-const REQUESTS: Partial<Record<MethodPath, object>> = {
-  [RANGE]: app,
-  "/etcdserverpb.KV/RangeStream": app,
-  "/etcdserverpb.KV/Put": app,
-  "/etcdserverpb.KV/DeleteRange": app,
-  "/etcdserverpb.KV/Txn": { success: [{ request_put: app }] },
-  "/etcdserverpb.KV/Compact": { revision: 1 },
-  // This is the request that etcd's own clients send.
-  "/etcdserverpb.Cluster/MemberList": { linearizable: true },
-  "/etcdserverpb.Cluster/MemberAdd": { peerURLs: ["http://h:1"] },
-  "/etcdserverpb.Cluster/MemberRemove": { ID: 1n },
-  "/etcdserverpb.Cluster/MemberUpdate": { ID: 1n, peerURLs: ["http://h:1"] },
-  "/etcdserverpb.Cluster/MemberPromote": { ID: 2n },
-  "/etcdserverpb.Maintenance/MoveLeader": { targetID: 1n },
-  "/etcdserverpb.Auth/UserAdd": { name: "new" },
-  "/etcdserverpb.Auth/RoleAdd": { name: "new" },
-  "/etcdserverpb.Auth/RoleGrantPermission": { perm: app },
-  "/etcdserverpb.Watch/Watch": { create_request: app },
-  "/v3lockpb.Lock/Lock": lock,
-  "/v3lockpb.Lock/Unlock": app,
-  "/v3electionpb.Election/Campaign": lock,
-  "/v3electionpb.Election/Proclaim": { leader },
-  "/v3electionpb.Election/Leader": lock,
-  "/v3electionpb.Election/Observe": lock,
-  "/v3electionpb.Election/Resign": { leader },
-};
-
-interface CallResponse {
-  readonly cancel_reason?: string;
-  readonly created?: boolean;
-  readonly watch_id?: bigint;
-}
 
 /** With `isUnaware`, calls go to a follower that has not applied the accounts yet. */
 async function guarded(users: Readonly<Record<string, Partial<Rights>>>, isUnaware = false) {
   const node = testNode({ nodes: isUnaware ? 3 : 1 });
   const etcd = testEtcd({ node });
   const leader = isUnaware ? testEtcd({ node: node.peer(2) }) : etcd;
-  await leader.call("/etcdserverpb.Cluster/MemberAdd", {
-    peerURLs: ["http://h:9"],
-    isLearner: true,
-  });
   if (isUnaware) node.fallBehind();
   await leader.enableAuth(users);
   const signIn = async (name: string): Promise<CallContext> => {
     const { token = "" } = await leader.call(AUTHENTICATE, { name, password: "secret" });
     return { ...contextOf(), metadata: new Map([["token", token]]) };
   };
-  /** Returns the error of a rejected call, or `passes`. */
-  const send = async (path: MethodPath, context: CallContext): Promise<string> => {
-    const { kind, request } = METHODS[path];
-    const sample = complete(request, REQUESTS[path] ?? {});
-    async function* stream() {
-      yield sample;
-    }
-    const begin = etcd.calls[path] as (sample: unknown, context: CallContext) => unknown;
-    try {
-      if (kind === "unary") await begin(sample, context);
-      else {
-        const responses = begin(stream(), context) as AsyncIterable<CallResponse>;
-        for await (const { cancel_reason: reason, created, watch_id } of responses) {
-          // Go's client reports why a watch is rejected only if it is never created.
-          return reason && created && watch_id === -1n ? reason : "passes";
-        }
-      }
-      return "passes";
-    } catch (error) {
-      if (!(error instanceof GrpcError)) throw error;
-      return /permission|user name|auth token/.test(error.message) ? error.message : "passes";
-    }
-  };
+  const send = (path: MethodPath, context: CallContext) => outcomeOf(etcd.calls, path, context);
   return { ...etcd, send, signIn };
 }
-
-test("every method except the public ones requires an account and has a rule", async () => {
-  const { send, calls, signIn } = await guarded({ known: {} });
-  const known = await signIn("known");
-  const all = Object.keys(calls) as MethodPath[];
-  const paths = all.filter((path) => !/Authenticate|AuthStatus|grpc.health/.test(path));
-  const found: Record<string, string> = {};
-  const due: Record<string, string> = {};
-  for (const path of paths) {
-    const responses = [await send(path, contextOf()), await send(path, known)];
-    found[path] = responses.map((response) => response.replace(/^.*etcdserver: /, "")).join(", ");
-    due[path] = `user name is empty, ${OPEN.includes(path) ? "passes" : "permission denied"}`;
-  }
-  expect(found).toEqual(due);
-});
 
 test("reports whether authentication is on", async () => {
   const AUTH_STATUS = "/etcdserverpb.Auth/AuthStatus";
@@ -203,7 +118,7 @@ test("a node that has not applied the accounts yet signs users in and accepts wr
 async function opened(calls, path, context) {
   const aborts: number[] = [];
   async function* requests() {
-    yield complete(METHODS[path].request, REQUESTS[path] ?? {});
+    yield sampleOf(path);
     await new Promise(() => {});
   }
   await calls[path](requests(), { ...context, abort: ({ code }) => aborts.push(code) }).next();
