@@ -86,13 +86,24 @@ async function holdByCertificate({ host, network }, node) {
   for (; ; await host.sleep(TTL_MS / 3)) call("renew", { leases: [id] }).catch(() => {});
 }
 
-test.each([
+const REPLAYS_MS = [
   [12_000, 12_000, 12_000],
   [60_000, 60_000, 60_000],
   [0, 30_000, 30_000],
   [40_000, 12_000, 40_000],
   [25_000, 40_000, 12_000],
-])("replays of %d, %d and %d ms expire only what is not renewed", (...replaysMs) => {
+];
+
+test.each(REPLAYS_MS)("replays of %d, %d and %d ms expire only what is not renewed", (...ms) =>
+  expectLeasesToSurvive(ms, false),
+);
+
+test.each(REPLAYS_MS)(
+  "so do replays of %d, %d and %d ms that end by removing an account",
+  (...ms) => expectLeasesToSurvive(ms, true),
+);
+
+function expectLeasesToSurvive(replaysMs: readonly number[], changesAccounts: boolean): void {
   using stage = withAccounts();
   const { admin, finish, host, nodes, sim } = stage;
   const listLeases = () =>
@@ -117,14 +128,19 @@ test.each([
   expect(live).toHaveLength(18);
   finish(admin.leases.grant(TTL_MS));
   finish(admin.set("expiring", true, { ttlMs: TTL_MS }));
+  if (changesAccounts) {
+    finish(admin.accounts.add({ name: "removed", ...RIGHTS }));
+    finish(admin.accounts.remove("removed"));
+  }
   stage.restart(replaysMs);
+  expect(nodes[2].running.actor.handle.pendingAccess.length > 0).toBe(changesAccounts);
 
   // Only the fastest replay delays an expiry.
   sim.run(Math.min(...replaysMs) + 1.5 * TTL_MS);
   expect([listLeases(), sim.leader().running.projection.size]).toEqual([live, 12]);
   sim.run(Math.max(...replaysMs));
   expect(listLeases()).toEqual(live);
-});
+}
 
 test.each(["remove", "grant"])("a replaying follower obeys an unapplied accounts.%s", (change) => {
   using stage = withAccounts();

@@ -19,19 +19,14 @@ import {
   type RightsChangeOptions,
   ROLE_HOLDER,
 } from "../workloads/account-holders";
+import { ALL, allow } from "./account-scripts";
 import { leaveBehind } from "./lagging";
 import { type Mutant, replace } from "./mutant";
 import type { Script, Stage } from "./script";
+import { withdrawnRightMutants } from "./withdrawn-rights";
 
 /** Number of event orders to try when the paused node resumes. */
 const SEEDS_MAX = 20;
-
-/** The administrator gives a client these rights to keys; null for none at all. */
-function allow({ kit, run }: Stage, rights: RightsChangeOptions["rights"]): void {
-  kit.until(() => (kit.leader().running?.projection.level ?? 0) >= HISTORY_LEVEL);
-  run.cluster.act(() => run.accountHolders.change(kit.leader(), { holder: 0, rights }));
-  kit.run(400);
-}
 
 const act = (
   { run }: Stage,
@@ -45,7 +40,6 @@ const act = (
 };
 
 const REMEMBERED_MS = 1000;
-const ALL = { read: ["acl/"], write: ["acl/"] };
 
 /** A client sends a request to a node that was paused while the rights changed. */
 const requestOnPausedNode = (
@@ -348,4 +342,5 @@ export const accountMutants: readonly Mutant[] = [
     }),
     script: narrowRole("watch"),
   },
+  ...withdrawnRightMutants,
 ];

@@ -7,6 +7,7 @@ import { GrpcError, STATUS } from "../../../src/api/grpc/calls";
 import { hashToken } from "../../../src/api/service/auth/secrets";
 import type { Client, Permission } from "../../../src/client";
 import { isClientError } from "../../../src/client";
+import { termAt } from "../../../src/machines/raft/log-shape";
 import type { Account } from "../../../src/model/account";
 import { textToKey } from "../../../src/model/key";
 import { ROLE_LEVEL } from "../../../src/model/levels";
@@ -21,6 +22,7 @@ import {
   accountId,
   type Key,
   type LeaseId,
+  type LogEntry,
   leaseId,
   logIndex,
   NO_ACCOUNT,
@@ -125,6 +127,8 @@ export class AccountHolders {
   readonly #holders: (Holder | undefined)[] = [];
   readonly #ids = new Map<string, number>();
   readonly #streams = new Set<Stream>();
+  /** The last change of the accounts that each node has applied, in any of its processes. */
+  readonly #enforced = new Map<SimulatedNode, Pick<LogEntry, "index" | "term">>();
   #host: ClientHost | null = null;
   #lease = "0";
   #count = 0;
@@ -134,8 +138,11 @@ export class AccountHolders {
   }
 
   readonly observer: ClusterObserver = {
-    onApplied: (node, { index }, result) => {
+    onBooted: (node) => this.#readAfterRestart(node),
+    onApplied: (node, { index, term }, result) => {
       if (result?.kind !== "accessChanged") return;
+      if (index >= (this.#enforced.get(node)?.index ?? 0))
+        this.#enforced.set(node, { index, term });
       const { model } = this.#run.order;
       const { command } = model.expected(index) ?? {};
       if (command?.op !== "access") return;
@@ -283,6 +290,24 @@ export class AccountHolders {
       );
     }
     this.#checkPermission(visit, () => true);
+  }
+
+  /** A restart gives back no right that the node had withdrawn, unless its log lost that entry. */
+  #readAfterRestart(node: SimulatedNode): void {
+    const { process, running } = node;
+    const change = this.#enforced.get(node);
+    if (change === undefined || running === null) return;
+    const { index: floor, term } = change;
+    const { log } = inspect(running).raft.context;
+    if (floor > running.projection.appliedIndex && termAt(log, floor) !== term) return;
+    for (const holder of this.#holders.filter((one) => one !== undefined)) {
+      this.#start(async (host) => {
+        const visit = { ...this.#beginCheck(host, node, holder), floor };
+        const key = host.random.pick(KEYS);
+        await visit.client.getStale(key);
+        if (node.process === process) this.#checkPermission(visit, reading({ key, end: null }));
+      });
+    }
   }
 
   async #performOther(visit: AccessCheck, kind: "history" | "lock", key: Key): Promise<void> {
