@@ -17,6 +17,7 @@ const workStartsOnExpiredLease: Mutant = {
   bug: "The renewal after a wait is trusted however long it has taken.",
   source: "ours, up to 0.11.0",
   caughtBy: [HOLDER_NOTIFIED],
+  firstSeed: 24,
   patches: (countCall) => {
     let isStarting = false;
     return [
@@ -69,6 +70,7 @@ const abandonedRequestFreesLock: Mutant = {
   bug: "A request on a paused node withdraws the entry with which its retry holds the lock.",
   source: "ours, up to 0.11.0, and etcd 3.5.30",
   caughtBy: [HOLDER_KEEPS_ENTRY],
+  firstSeed: 2,
   patches: (countCall) => [
     replace<() => boolean>(LockAttempt.prototype, "mayBeWithdrawn", () => () => {
       countCall();
