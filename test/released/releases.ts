@@ -15,6 +15,7 @@ export const RELEASES = [
   "0270790",
   "00b3146",
   "9db5eb1",
+  "4766290",
 ] as const;
 export type Release = (typeof RELEASES)[number];
 
