@@ -13,7 +13,7 @@ import {
   type Role,
 } from "./account";
 import type { Command } from "./command";
-import { ALL_KEYS, combineRights, covers, type EffectiveRights, intersect } from "./rights";
+import { ALL_KEYS, combineRights, covers, type EffectiveRights, sharesKeys } from "./rights";
 import type { KeySpan, Txn } from "./txn";
 import type { TxnSummary } from "./txn-summary";
 import { type AccountId, accountId, type Key, type LogIndex, logIndex, NO_ACCOUNT } from "./types";
@@ -141,7 +141,7 @@ export const maySeeAccount = (viewer: Principal, name: string): boolean =>
 
 /** Whether two accounts have the same name, or some key is writable by both. */
 export const areRelated = (one: Principal, other: Principal): boolean =>
-  one.name === other.name || intersect(one.writable, other.writable);
+  one.name === other.name || sharesKeys(one.writable, other.writable);
 
 /**
  * Whether the lease's owner allows the account to use it. A lease whose owner was removed counts as

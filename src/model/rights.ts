@@ -96,6 +96,6 @@ const overlap = (a: KeyRange, b: KeyRange): KeyRange => ({
 });
 
 /** Whether some key lies in both lists: then a range of one starts within a range of the other. */
-export const intersect = (one: readonly KeyRange[], other: readonly KeyRange[]): boolean =>
+export const sharesKeys = (one: readonly KeyRange[], other: readonly KeyRange[]): boolean =>
   one.some(({ key }) => covers(other, { key, end: null })) ||
   other.some(({ key }) => covers(one, { key, end: null }));

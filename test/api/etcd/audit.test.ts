@@ -11,6 +11,9 @@ const CHANGES = [
   ["Auth/RoleDelete", { role: "root" }, "remove role"],
   ["Auth/AuthEnable", {}, "enable accounts"],
   ["KV/Compact", { revision: 1_000 }, "compact"],
+  ["Cluster/MemberPromote", { ID: 1n }, "promote member"],
+  ["Cluster/MemberUpdate", { ID: 99n, peerURLs: ["http://h:1"] }, "move member"],
+  ["Cluster/MemberAdd", { peerURLs: ["http://h:1"] }, "add member"],
 ] as const;
 
 /** A follower, and the account `ann`, which is an administrator until `demote` is called. */

@@ -9,6 +9,8 @@ export interface MethodSample {
   /** Whether a node serves it without the cluster, so by the accounts that it has. */
   readonly isLocal?: true;
   readonly request?: object;
+  /** The fields that make it a stale read, which a node serves without the cluster. */
+  readonly stale?: object;
 }
 
 /** The member that the samples promote and move. */
@@ -20,8 +22,8 @@ const leader = { key: bytes("app/1"), rev: 2 };
 const right = (request: object = {}): MethodSample => ({ needs: "right", request });
 
 export const METHOD_SAMPLES: Readonly<Record<MethodPath, MethodSample>> = {
-  "/etcdserverpb.KV/Range": right(app),
-  "/etcdserverpb.KV/RangeStream": right(app),
+  "/etcdserverpb.KV/Range": { ...right(app), stale: { serializable: true } },
+  "/etcdserverpb.KV/RangeStream": { ...right(app), stale: { serializable: true } },
   "/etcdserverpb.KV/Put": right(app),
   "/etcdserverpb.KV/DeleteRange": right(app),
   "/etcdserverpb.KV/Txn": right({ success: [{ request_put: app }] }),
@@ -76,8 +78,8 @@ export const METHOD_SAMPLES: Readonly<Record<MethodPath, MethodSample>> = {
   "/grpc.health.v1.Health/Watch": { needs: "none" },
 };
 
-export const sampleOf = (path: MethodPath) =>
-  complete(METHODS[path].request, METHOD_SAMPLES[path].request ?? {});
+export const sampleOf = (path: MethodPath, changes: object = {}) =>
+  complete(METHODS[path].request, { ...METHOD_SAMPLES[path].request, ...changes });
 
 interface StreamResponse {
   readonly cancel_reason?: string;
@@ -93,13 +95,14 @@ export async function outcomeOf(
   calls: Calls,
   path: MethodPath,
   context: CallContext,
+  changes: object = {},
 ): Promise<string> {
   async function* requests() {
-    yield sampleOf(path);
+    yield sampleOf(path, changes);
   }
   const begin = calls[path] as (sample: unknown, context: CallContext) => unknown;
   try {
-    if (METHODS[path].kind === "unary") await begin(sampleOf(path), context);
+    if (METHODS[path].kind === "unary") await begin(sampleOf(path, changes), context);
     else {
       const responses = begin(requests(), context) as AsyncIterable<StreamResponse>;
       for await (const { cancel_reason: reason, created, watch_id } of responses) {

@@ -8,7 +8,7 @@ import {
   type Permission,
   type Role,
 } from "../../../src/model/account";
-import { ALL_KEYS, combineRights, covers, intersect } from "../../../src/model/rights";
+import { ALL_KEYS, combineRights, covers, sharesKeys } from "../../../src/model/rights";
 import { isWithin, type KeySpan } from "../../../src/model/txn";
 import { accountId, type Key } from "../../../src/model/types";
 
@@ -41,7 +41,7 @@ test("allows a span exactly if the roles together allow each of its keys", () =>
     }
     const isShared = KEYS.some((key) => isWithin(key, one) && isWithin(key, other));
     const first = combineRights(NO_RIGHTS, roles.slice(0, 1)).readable;
-    if (intersect(first, writable) !== isShared) wrong.push({ one, other });
+    if (sharesKeys(first, writable) !== isShared) wrong.push({ one, other });
   }
   expect(wrong).toEqual([]);
 });

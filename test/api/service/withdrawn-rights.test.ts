@@ -22,7 +22,8 @@ interface Endpoint {
   readonly name: string;
   readonly needs: "none" | "account" | "right";
   readonly isLocal: boolean;
-  send(api: ReturnType<typeof testApi>, token: string | undefined): Promise<Outcome>;
+  readonly stale: object | undefined;
+  send(api: ReturnType<typeof testApi>, token?: string, changes?: object): Promise<Outcome>;
 }
 
 const OUTCOME_BY_STATUS: Readonly<Record<number, Outcome>> = {
@@ -33,27 +34,41 @@ const OUTCOME_BY_STATUS: Readonly<Record<number, Outcome>> = {
 };
 
 const routes = Object.entries(ROUTES).map(
-  ([name, { isLocal = false, needs }]): Endpoint => ({
+  ([name, { isLocal = false, needs, stale }]): Endpoint => ({
     name,
     needs: needs === "none" ? "none" : ["account", "totals"].includes(needs) ? "account" : "right",
     isLocal,
-    send: async ({ api }, token) => OUTCOME_BY_STATUS[await statusOf(api, name, token)] ?? "passes",
+    stale,
+    send: async ({ api }, token, changes) =>
+      OUTCOME_BY_STATUS[await statusOf(api, name, token, changes)] ?? "passes",
   }),
 );
 
 const methods = Object.entries(METHOD_SAMPLES).map(
-  ([name, { isLocal = false, needs }]): Endpoint => ({
+  ([name, { isLocal = false, needs, stale }]): Endpoint => ({
     name,
     needs,
     isLocal,
-    async send({ service }, token) {
+    stale,
+    async send({ service }, token, changes) {
       const context = { ...contextOf(), metadata: new Map(token ? [["token", token]] : []) };
-      const outcome = await outcomeOf(etcdCalls(service), name as MethodPath, context);
+      const outcome = await outcomeOf(etcdCalls(service), name as MethodPath, context, changes);
       if (outcome.includes("permission denied")) return "forbidden";
       return /user name|auth token/.test(outcome) ? "unauthenticated" : (outcome as Outcome);
     },
   }),
 );
+
+const staleReads = [...routes, ...methods]
+  .filter(({ stale }) => stale !== undefined)
+  .map(
+    (endpoint): Endpoint => ({
+      ...endpoint,
+      name: `${endpoint.name}, stale`,
+      isLocal: true,
+      send: (api, token) => endpoint.send(api, token, endpoint.stale),
+    }),
+  );
 
 const TOKEN = makeToken(createCryptography());
 const ALL_RIGHTS = { read: [""], write: [""], cluster: "administer" };
@@ -132,7 +147,7 @@ describe.each(Object.entries(CALLERS))("%s", (_, { after, before, token }) => {
     allowed: (endpoint: Endpoint) => readonly Outcome[],
   ): Promise<void> {
     const wrong: string[] = [];
-    for (const endpoint of [...routes, ...methods]) {
+    for (const endpoint of [...routes, ...methods, ...staleReads]) {
       const api = await prepare();
       const state = protectedState(leader);
       const outcome = await endpoint.send(api, token);

@@ -34,8 +34,9 @@ export const accessRoutes = (service: Service, replies: Replies) =>
       "/v1/auth",
       async ({ credentials }) => {
         const own = await service.call(credentials, { kind: "ownAccount" }, callOptions({}));
+        const { access, pendingAccess } = service.node;
         const fields = {
-          enabled: service.node.access.isEnabled,
+          enabled: access.isEnabled || pendingAccess.length > 0,
           account: own && accountFields(own),
           roles: own?.heldRoles.map(roleFields) ?? [],
         };

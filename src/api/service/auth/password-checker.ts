@@ -53,6 +53,11 @@ export class PasswordChecker {
     this.#digestKey = cryptography.randomBytes(32);
   }
 
+  /** Whether `check` has accepted this login for this account. */
+  isKnownCorrect(login: Login, account: Principal): boolean {
+    return this.#correct.get(account.id) === this.#digest(login, account);
+  }
+
   /** Whether `check` has rejected this login for this account. */
   isKnownWrong(login: Login, account: Principal | undefined): boolean {
     return this.#wrong.has(this.#digest(login, account));

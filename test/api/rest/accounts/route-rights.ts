@@ -11,6 +11,8 @@ export interface RouteSample {
   readonly path?: string;
   readonly body?: object | string;
   readonly headers?: Readonly<Record<string, string>>;
+  /** The changes that make it a stale read, which a node serves without the cluster. */
+  readonly stale?: Pick<RouteSample, "path" | "body">;
 }
 const put = { set: "a/1", value: 1 };
 const rights = { read: [], write: [], cluster: "none" };
@@ -43,9 +45,21 @@ export const ROUTES: Readonly<Record<string, RouteSample>> = {
   "GET /v1/usage": { needs: "totals" },
   "GET /v1/usage/budgets": { needs: "totals", isLocal: true },
   "GET /v1/auth": { needs: "account", isLocal: true },
-  "GET /get/:key": { needs: "read", path: "/get/a%2F1" },
-  "GET /v1/kv/:key": { needs: "read", path: "/v1/kv/a%2F1" },
-  "GET /v1/kv": { needs: "read", path: "/v1/kv?prefix=a/" },
+  "GET /get/:key": {
+    needs: "read",
+    path: "/get/a%2F1",
+    stale: { path: "/get/a%2F1?consistency=stale" },
+  },
+  "GET /v1/kv/:key": {
+    needs: "read",
+    path: "/v1/kv/a%2F1",
+    stale: { path: "/v1/kv/a%2F1?consistency=stale" },
+  },
+  "GET /v1/kv": {
+    needs: "read",
+    path: "/v1/kv?prefix=a/",
+    stale: { path: "/v1/kv?prefix=a/&consistency=stale" },
+  },
   "GET /v1/history": { needs: "read", path: "/v1/history?key=a/1" },
   "GET /v1/watch": { needs: "read", path: "/v1/watch?prefix=a/" },
   "POST /v1/streams": {
@@ -57,7 +71,12 @@ export const ROUTES: Readonly<Record<string, RouteSample>> = {
   "PUT /v1/kv/:key": { needs: "write", path: "/v1/kv/a%2F1", body: "1" },
   "DELETE /v1/kv/:key": { needs: "change", path: "/v1/kv/a%2F1" },
   "POST /v1/txn": { needs: "change", body: { then: [put] } },
-  "POST /v1/batch": { needs: "read", hasParts: true, body: { get: "a/1" } },
+  "POST /v1/batch": {
+    needs: "read",
+    hasParts: true,
+    body: { get: "a/1" },
+    stale: { body: { get: "a/1", consistency: "stale" } },
+  },
   "POST /v1/compact": { needs: "operate", body: { revision: 1 } },
   "POST /v1/sessions": { needs: "account" },
   "POST /v1/leases": { needs: "account", body: { ttl: "30s" } },
@@ -87,7 +106,7 @@ export const ROUTES: Readonly<Record<string, RouteSample>> = {
   "POST /v1/cluster/transfer-leadership": { needs: "operate" },
   "POST /v1/cluster/upgrade/finish": { needs: "operate" },
   "POST /v1/snapshot": { needs: "operate", isLocal: true },
-  "GET /v1/backup": { needs: "seeAll" },
+  "GET /v1/backup": { needs: "seeAll", stale: { path: "/v1/backup?consistency=stale" } },
   "GET /v1/log": { needs: "seeAll", isLocal: true },
   "GET /v1/auth/accounts": { needs: "administer" },
   "POST /v1/auth/accounts": { needs: "administer", body: { name: "new" } },
@@ -122,9 +141,10 @@ export async function statusOf(
   api: ReturnType<typeof testApi>["api"],
   route: string,
   token: string | undefined,
+  changes: RouteSample["stale"] = {},
 ): Promise<number> {
   const [method = "", pattern = ""] = route.split(" ");
-  const { body, hasParts, headers, path } = ROUTES[route];
+  const { body, hasParts, headers, path } = { ...ROUTES[route], ...changes };
   const request = new Request(`http://localhost${path ?? pattern}`, {
     method,
     headers: { ...headers, ...(token !== undefined && { Authorization: `Bearer ${token}` }) },
