@@ -141,7 +141,7 @@ test("a script without #! runs in a shell, and a missing program is an error", a
   expect(missing).toContain("missing cannot be run: there is no such program");
 });
 
-test("does not start the command if the lease has run out before its signal is aborted", async () => {
+test("does not start the command on a lease that has run out unnoticed", async () => {
   const supervisor = supervise(["echo", "started"], 0);
   expect([await supervisor.exited, await supervisor.stdout.text()]).toEqual([1, ""]);
 });
