@@ -31,6 +31,7 @@ function authenticating({ catchUpError = null, isEnabled = true, isReplaying = f
   const logged: string[] = [];
   const node = {
     access: new AccessTable(1, { accounts, isEnabled, lastId: accounts.length }),
+    pendingAccess: [],
     status: { isReplaying, peerSessionKeys: [], readTimeoutMs: (ms: number) => ms },
     execute: (_, __, done) => done(catchUpError),
   };
