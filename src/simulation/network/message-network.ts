@@ -142,7 +142,9 @@ export class MessageNetwork extends SimulatedNetwork<Port> {
    */
   #connect(from: Port, peer: Peer): boolean {
     if (from.peers.get(peer.id) !== peer || from.open.has(peer.id)) return true;
-    const to = this.nodeAt(peer.address) === peer.id ? this.endpoints.get(peer.id) : undefined;
+    const isFound =
+      this.nodeAt(peer.address) === peer.id && !this.hasStaleAddress(from.id, peer.id);
+    const to = isFound ? this.endpoints.get(peer.id) : undefined;
     if (to !== undefined && this.#isHealthy(from, to)) return this.#handshake(from, to, peer);
     if (this.linkOf(peer.id, from.id) === null || to?.process.isOver) {
       from.handlers?.onUnreachable?.(peer.id);

@@ -1,4 +1,7 @@
-/** Connectivity between nodes. A cut direction drops traffic, and a clogged one delays it. */
+/**
+ * Connectivity between nodes. A cut direction drops traffic, and a clogged one delays it. A stale
+ * entry in a host's DNS cache fails only the connections that this host opens.
+ */
 import type { NodeId } from "../../model/types";
 import type { VirtualClock } from "../runtime/virtual-clock";
 
@@ -10,6 +13,8 @@ export class Reachability {
   readonly #cut = new Set<number>();
   /** The virtual time at which each clog clears. */
   readonly #cloggedUntil = new Map<number, number>();
+  /** The virtual time at which each stale DNS entry expires. */
+  readonly #staleUntil = new Map<number, number>();
 
   constructor(readonly clock: VirtualClock) {}
 
@@ -22,8 +27,9 @@ export class Reachability {
     this.#cut.add(directionKey(from, to));
   }
 
-  /** Removes all cuts and clogs. */
+  /** Removes all cuts, clogs and stale DNS entries. */
   heal(): void {
+    this.#staleUntil.clear();
     this.#cut.clear();
     this.#cloggedUntil.clear();
   }
@@ -43,6 +49,15 @@ export class Reachability {
         if (a !== b && !isTogether) this.cut(a, b);
       }
     }
+  }
+
+  /** Makes the DNS cache of `from` return a former IP address of `to` for `ms`. */
+  cacheStaleAddress(from: NodeId, to: NodeId, ms: number): void {
+    this.#staleUntil.set(directionKey(from, to), this.clock.nowMs + ms);
+  }
+
+  hasStaleAddress(from: NodeId, to: NodeId): boolean {
+    return this.clock.nowMs < (this.#staleUntil.get(directionKey(from, to)) ?? 0);
   }
 
   /** Holds back traffic in the direction `from → to` for `ms`. */

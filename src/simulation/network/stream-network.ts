@@ -178,7 +178,9 @@ export class StreamNetwork extends SimulatedNetwork<Port> implements Wire {
     const connection = new StreamConnection(++this.#dials, port, address, random);
     connection.dialler.handlers = handlers;
     this.#connections.add(connection);
-    this.#reachIn(this.#delayMs(connection, to), connection);
+    // Nothing responds at a former address, so the dial times out.
+    if (!this.hasStaleAddress(port.id, to))
+      this.#reachIn(this.#delayMs(connection, to), connection);
     return connection.dialler;
   }
 

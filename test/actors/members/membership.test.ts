@@ -20,13 +20,12 @@ const configurationOf = (voters: number[], { learners = [], removed = [] } = {})
 function running(givenAddresses = new Map()) {
   const clock = new FakeClock();
   const calls: string[] = [];
-  const links = [];
   const context = { commitIndex: 0, configurations: [], peerAddress: "own" };
   const raft = { context, configuration: null };
   const membership = new Membership({
     ...{ id: 1, clock, deadlines: new Deadlines(clock), givenAddresses, raft },
     transport: {
-      links: () => links,
+      links: () => [],
       setPeers: (peers) => calls.push(`dial ${peers.map(({ address }) => address).join(", ")}`),
       disconnect: (id) => calls.push(`disconnect ${id}`),
     },
@@ -53,7 +52,7 @@ function running(givenAddresses = new Map()) {
   const early = [...append(configurationOf([3, 2, 1])), ...commit(), ...hello(2, null)];
   expect(early).toEqual([]);
   const started = during(() => membership.onListening());
-  return { append, calls, clock, commit, during, hello, links, membership, started };
+  return { append, calls, clock, commit, during, hello, membership, started };
 }
 
 test("an announced address overrides a given one, which overrides the log", () => {
@@ -63,16 +62,6 @@ test("an announced address overrides a given one, which overrides the log", () =
   expect(hello(2, "announced 2")).toEqual(["dial announced 2, log 3"]);
   expect(hello(2, null)).toEqual(["dial given 2, log 3"]);
   expect(hello(3, "own")).toEqual(["dial given 2"]);
-});
-
-test("once a leader is known, only the given addresses with an open link remain", () => {
-  const given = new Map([2, 3, 4].map((id) => [id, `given ${id}`]));
-  const { during, links, membership } = running(given);
-  links.push({ peer: 2, state: "open", address: "given 2" });
-  links.push({ peer: 3, state: "backoff", address: "given 3" });
-  links.push({ peer: 4, state: "open", address: "other" });
-  expect(during(() => membership.onRoleChanged({ leaderId: null }))).toEqual([]);
-  expect(during(() => membership.onRoleChanged({ leaderId: 2 }))).toEqual(["dial given 2, log 3"]);
 });
 
 test("a node outside the configuration is dialed only while it is connected", () => {

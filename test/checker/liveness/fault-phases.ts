@@ -162,7 +162,69 @@ export function checkReadiness(
   hangs.end();
 }
 
-/** As many disks hang as the cluster tolerates, so that it cannot spare the stopped node. */
+/** How long a host's DNS cache can keep a former address. */
+export const DNS_TTL_MS = 30_000;
+/** The chart's interval between two readiness probes. */
+const PROBE_MS = 2000;
+/** A dial and its handshake, with a margin. */
+const HANDSHAKE_EXCHANGES = 4;
+const STALE_CACHE_CHANCE = 0.4;
+
+export interface Rollout {
+  readonly order: Nodes;
+  /** How long this host's DNS cache keeps the former address of a restarted node. */
+  staleMs(host: SimulatedNode): number;
+}
+
+/** Restarts each node at a new IP address, and stops the next one as soon as all are ready. */
+export function checkRollingRestart(
+  run: Run,
+  nodes: Nodes,
+  { order, staleMs }: Rollout,
+  progressMs: number,
+): void {
+  const { cluster } = run;
+  const traffic = new Traffic(run, nodes);
+  const faults: string[] = [];
+  for (const node of order) {
+    const others = nodes.filter((other) => other !== node);
+    returnToLimits(run, others);
+    const stop = new LastingFaults(run, nodes, cluster.random.fork("rollout"));
+    stop.keepDown(node);
+    faults.push(`node ${node.id} is restarted`);
+    traffic.demand({ check: READINESS, boundMs: minorityOutageMsMax(run), faults });
+    for (const other of others) {
+      cluster.network.cacheStaleAddress(other.host, node.host, staleMs(other));
+    }
+    stop.end();
+    cluster.run(PROBE_MS + HANDSHAKE_EXCHANGES * exchangeMs(run.scenario.setup));
+    const boundMs = DNS_TTL_MS + RECONNECT_MS_MAX + progressMs + slowMs(run);
+    if (!cluster.runUntil(() => nodes.every(isReady), boundMs)) {
+      cluster.violate(READINESS, `not all nodes become ready after ${faults.join("; ")}`);
+    }
+  }
+  traffic.stop();
+}
+
+/** Restarts a follower and then the leader, or two other voters. The second tests the first. */
+function rollingRestart(run: Run, nodes: Nodes, progressMs: number): void {
+  const random = run.cluster.random.fork("rolling restart");
+  const order = shuffleVoters(run, nodes, random).slice(0, 2).reverse();
+  const staleMs = () =>
+    random.chance(STALE_CACHE_CHANCE) ? random.between(DNS_TTL_MS / 2, DNS_TTL_MS) : 0;
+  if (!run.cluster.runUntil(() => nodes.every(isReady), progressMs + slowMs(run))) {
+    run.cluster.violate(READINESS, "not all nodes become ready before a rolling restart");
+  }
+  checkRollingRestart(run, nodes, { order, staleMs }, progressMs);
+  for (const from of nodes) {
+    for (const to of nodes) run.cluster.network.cacheStaleAddress(from.host, to.host, 0);
+  }
+}
+
+/**
+ * As many disks hang as the cluster tolerates, so that it cannot spare the stopped node. A
+ * rolling restart follows.
+ */
 function readiness(run: Run, nodes: Nodes, progressMs: number): void {
   const random = run.cluster.random.fork("readiness");
   returnToLimits(run, nodes);
@@ -178,6 +240,8 @@ function readiness(run: Run, nodes: Nodes, progressMs: number): void {
     voters.filter((voter) => voter !== roles.stopped),
   );
   checkReadiness(run, nodes, roles, progressMs);
+  demandService(run, nodes, 0, progressMs);
+  rollingRestart(run, nodes, progressMs);
   demandService(run, nodes, 0, progressMs);
 }
 

@@ -3,6 +3,7 @@ import { ForkCheck } from "../../../src/actors/raft/fork-check";
 import { SnapshotFiles } from "../../../src/store/snapshots/snapshot-store";
 import { FORK_SPARES_MAJORITY, FORKED_NODE_STOPS, NO_CONTRADICTION } from "../check-names";
 import { REVERTS } from "../reverts";
+import { addressMutants } from "./addresses";
 import { type Mutant, replace } from "./mutant";
 import type { Script } from "./script";
 
@@ -24,6 +25,7 @@ const scriptOf = (story: keyof typeof REVERTS, seedsMax = 1): Script => ({
 const missed = { source: "Balsa 0.10.0", caughtBy: [FORKED_NODE_STOPS] } as const;
 
 export const forkMutants: readonly Mutant[] = [
+  ...addressMutants,
   {
     ...missed,
     id: "fork-in-committed-entries",
