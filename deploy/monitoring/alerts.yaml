@@ -29,8 +29,10 @@ groups:
         annotations:
           summary: "{{ $labels.job }} has no leader, so writes and linearizable reads fail."
       - alert: BalsaWritesStalled
-        # The window bridges the elections that a stall causes.
-        expr: max by (namespace, job) (max_over_time(balsa_writes_stalled_seconds[20s])) > 5
+        # The window bridges the elections that a stall causes. It can be empty between two scrapes.
+        expr: |
+          max by (namespace, job) (
+            max_over_time(balsa_writes_stalled_seconds[20s]) or balsa_writes_stalled_seconds) > 5
         for: 30s
         labels: { severity: critical }
         annotations:
@@ -65,7 +67,7 @@ groups:
         # The peer lacks entries that were committed a minute ago, whatever the write rate is.
         expr: |
           balsa_peer_lag_entries
-            > ignoring (peer) group_left () (balsa_last_log_index - min_over_time(balsa_commit_index[1m]))
+            > ignoring (peer) group_left () (balsa_last_log_index - balsa_commit_index offset 1m)
         for: 5m
         labels: { severity: warning }
         annotations:

@@ -11,7 +11,7 @@ import { freePort } from "./ports";
 export const hasPrometheus = hasPrograms({ prometheus: "prometheus" });
 
 export const JOB = "balsa";
-/** Replaces every range window. */
+/** Replaces every range window and offset. */
 export const WINDOW = "8s";
 const POLL_MS = 250;
 
@@ -22,7 +22,8 @@ export const readMonitoringFile = (name: string): string =>
 const shortenedRules = (): string =>
   readMonitoringFile("alerts.yaml")
     .replaceAll(/\bfor: \d+[smh]/g, "for: 1s")
-    .replaceAll(/\[\d+[smh]\]/g, `[${WINDOW}]`);
+    .replaceAll(/\[\d+[smh]\]/g, `[${WINDOW}]`)
+    .replaceAll(/\boffset \d+[smh]/g, `offset ${WINDOW}`);
 
 export interface Series {
   readonly metric: Readonly<Record<string, string>>;
