@@ -1,7 +1,7 @@
 /** The manual's routes to nodes with TLS: HAProxy, nginx, and an imitation of a Service. */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { writeNodeCertificate } from "../../../bench/peers/certificates";
+import { clientTlsOf, writeNodeCertificate } from "../../../bench/peers/certificates";
 import { codeBlockOf, readPage } from "../../support/markdown";
 import { EVENT_MS_MAX } from "../../support/timeouts";
 import { eventually } from "./deadline";
@@ -19,17 +19,25 @@ export function kubernetesEndpoints(): string[] {
   return env.find(({ name }) => name === "BALSA_ENDPOINTS").value.split(",");
 }
 
-/** The manual's configuration, with local addresses and files. */
-function configurationOf(language: string, folder: string, nodePorts: number[], port: number) {
+/** Replaces the paths of the manual's files, and its host name. */
+function withLocalFiles(configuration: string, folder: string): string {
   const { ca, cert, key } = writeNodeCertificate(folder, 0);
-  return codeBlockOf(PAGE, language)
-    .replaceAll(/10\.0\.0\.(\d):8080/g, (_, id) => `127.0.0.1:${nodePorts[id - 1]}`)
-    .replace("*:8080", `127.0.0.1:${port}`)
+  const proxy = clientTlsOf("proxy");
+  writeFileSync(join(folder, "proxy.crt"), proxy.cert);
+  writeFileSync(join(folder, "proxy.key"), proxy.key);
+  return configuration
     .replaceAll("kv.example.com", "localhost")
     .replaceAll(/\/etc\/\w+\/ca\.crt/g, ca)
     .replace("/etc/nginx/kv.crt", cert)
-    .replace("/etc/nginx/kv.key", key);
+    .replace("/etc/nginx/kv.key", key)
+    .replaceAll("/etc/nginx/proxy.", join(folder, "proxy."));
 }
+
+/** The manual's configuration for the API port, with only addresses and paths replaced. */
+const configurationOf = (language: string, folder: string, nodePorts: number[], port: number) =>
+  withLocalFiles(codeBlockOf(PAGE, language), folder)
+    .replaceAll(/10\.0\.0\.(\d):8080/g, (_, id) => `127.0.0.1:${nodePorts[id - 1]}`)
+    .replace("*:8080", `127.0.0.1:${port}`);
 
 export function startHaproxy(folder: string, nodePorts: number[]) {
   const port = freePort();
@@ -37,35 +45,43 @@ export function startHaproxy(folder: string, nodePorts: number[]) {
 }
 
 /** Sends each new connection to a ready node, and leaves open ones alone. */
-export function startService(folder: string, nodePorts: number[]) {
-  const port = freePort();
+export function serviceConfiguration(address: string, pods: readonly string[]): string {
   const lines = [
-    ...["listen service", `bind 127.0.0.1:${port}`, "mode tcp", "balance random(1)", "retries 0"],
+    ...["listen service", `bind ${address}`, "mode tcp", "balance random(1)", "retries 0"],
     ...["timeout connect 1m", "timeout client 1h", "timeout server 1h", "timeout check 3s"],
     "option httpchk GET /readyz",
-    "default-server check check-ssl verify none inter 2s fall 3 rise 1",
-    ...nodePorts.map((nodePort) => `server pod${nodePort} 127.0.0.1:${nodePort}`),
+    "default-server check inter 2s fall 3 rise 1",
+    "default-server check-ssl verify none",
+    ...pods.map((pod, ordinal) => `server pod${ordinal} ${pod}`),
   ];
-  return runHaproxy(folder, `${lines.join("\n")}\n`, port);
+  return `${lines.join("\n")}\n`;
 }
 
-function runHaproxy(folder: string, configuration: string, port: number) {
+export function startService(folder: string, nodePorts: number[]) {
+  const port = freePort();
+  const pods = nodePorts.map((nodePort) => `127.0.0.1:${nodePort}`);
+  return runHaproxy(folder, serviceConfiguration(`127.0.0.1:${port}`, pods), port);
+}
+
+export function runHaproxy(folder: string, configuration: string, port: number) {
   const file = join(folder, `haproxy-${port}.cfg`);
   writeFileSync(file, `global\nmaxconn 1000\nnbthread 1\n${configuration}`);
   return startBalancer(["haproxy", "-W", "-f", file], port, "SIGUSR2");
 }
 
-/** It presents a client certificate to the nodes. */
 export function startTlsNginx(folder: string, nodePorts: number[]) {
   const port = freePort();
-  const { cert, key } = writeNodeCertificate(folder, 0);
+  return runNginx(folder, configurationOf("nginx", folder, nodePorts, port), port);
+}
+
+/** `configuration` goes into the `http` block. */
+export function runNginx(folder: string, configuration: string, port: number) {
   writeFileSync(
     join(folder, "nginx.conf"),
     `daemon off; pid nginx.pid; events { worker_connections 4096; }
     http {
       access_log off; ${TEMPORARY_PATHS}
-      proxy_ssl_certificate ${cert}; proxy_ssl_certificate_key ${key};
-      ${configurationOf("nginx", folder, nodePorts, port)}
+      ${configuration}
     }`,
   );
   const command = ["nginx", "-p", folder, "-c", "nginx.conf", "-e", "error.log"];

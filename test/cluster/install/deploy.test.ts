@@ -54,6 +54,15 @@ describe.skipIf(!hasPrograms({ helm: "kubernetes-helm" }, "conda-forge"))("the c
     });
   });
 
+  test("exposes the etcd port in both Services only if it is enabled", () => {
+    const hasEtcdPort = (...values: string[]) =>
+      render(values)
+        .objects.filter(({ kind }) => kind === "Service")
+        .map(({ spec }) => spec.ports.some(({ port }) => port === 2379));
+    expect(hasEtcdPort("etcd.enabled=true")).toEqual([true, true]);
+    expect(hasEtcdPort()).toEqual([false, false]);
+  });
+
   test("creates no Secret without TLS and accounts, or if they exist", () => {
     const open = render(["tls.enabled=false", "auth.enabled=false"]);
     expect(open.container.readinessProbe.httpGet.scheme).toBe("HTTP");

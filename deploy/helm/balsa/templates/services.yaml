@@ -32,3 +32,6 @@ spec:
   ports:
     - { name: api, port: 8080, targetPort: api }
     - { name: peer, port: 9080, targetPort: peer }
+    {{- if .Values.etcd.enabled }}
+    - { name: etcd, port: 2379, targetPort: etcd }
+    {{- end }}

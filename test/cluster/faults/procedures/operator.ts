@@ -28,7 +28,7 @@ export function section(reference: string) {
   const [page, heading] = reference.split("#");
   const parts = readPage(`docs/operations/${page}`)
     .replaceAll("\\\n", "")
-    .split(/^#+ (?=[A-Z])/m);
+    .split(/^#+ (?=[A-Z]|nginx |etcd's )/m);
   const text = parts.find((part) => part.startsWith(`${heading}\n`)) ?? "";
   const fence = /^ *```\w*\n(.*?)^ *```$/gms;
   const blocks = [...text.matchAll(fence)].map(([, code = ""]) => code);
