@@ -118,6 +118,25 @@ procedure("volume snapshots that were started as they are", async (operator) => 
   await recoverNewestCopy(operator, lastRevision);
 });
 
+procedure("a drill beside the running cluster", async (operator) => {
+  const originalId = await found(operator);
+  await operator.run("cp -a data copies");
+  await operator.client(apiOf("a")).set("key", "later");
+
+  const steps = section("recovery.md#Run a drill");
+  await operator.run(steps.command("balsa salvage"));
+  for (const name of "abc") {
+    const own = steps.command("balsa restore").replace(/(--name |drill\/)a\b/g, `$1${name}`);
+    operator.start(`drill-${name}`, own.replace("1:8080", `${hostOf(name)}:8080`));
+  }
+  expect((await operator.settled("10.0.9.1:8080", "abc")).cluster_id).not.toBe(originalId);
+  await operator.run(steps.command("status"));
+  expect(await read(operator, "10.0.9.1:8080")).toBe("kept");
+
+  expect((await operator.settled(apiOf("a"), "abc")).cluster_id).toBe(originalId);
+  expect(await read(operator, apiOf("a"))).toBe("later");
+});
+
 procedure("new addresses, also for a damaged node", async (operator) => {
   await found(operator);
   await operator.stop("abc");
