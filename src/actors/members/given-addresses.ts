@@ -6,7 +6,8 @@
  * its log leads to the original cluster. Its own data cannot show which, and a handshake would
  * already redirect the original's links. So it sends a read-only inquiry to the logged address, and
  * uses that only if the member there lists this node, or a peer that it reaches, at its current
- * address. An original lists no address of a copy, so copies only ever connect to each other.
+ * address. An original lists no address of a copy, so the copies connect only to each other,
+ * provided that their flags give every member an address. Other members are dialled as logged.
  */
 import { type InquiryReply, type ListedPeer, peerOf } from "../../model/enrollment";
 import { type Address, type Member, membersOf, type NodeId } from "../../model/types";
