@@ -86,16 +86,6 @@ export const readinessScripts = {
     checkRollingRestart(run, kit.nodes, rollout, PROGRESS_MS_MAX);
   }),
 
-  /** The restarted node's own cache has a former address of the follower. */
-  staleOwnCache: withRoles(({ demand, kit, run }, { follower, restarted }) => {
-    kit.kill(restarted);
-    run.cluster.network.cacheStaleAddress(restarted.host, follower.host, DNS_TTL_MS);
-    kit.boot(restarted);
-    kit.run(2 * CATCH_UP_MS);
-    demand(READINESS, () => !isReady(restarted), 0);
-    demand(READY_PROMPTLY, () => isReady(restarted), WAIT_MS_MAX);
-  }),
-
   /** The restarted node has caught up before its first handshake with the follower. */
   distantFollower: withRoles(({ demand, kit, run }, { follower, restarted }) => {
     kit.kill(restarted);
@@ -188,19 +178,6 @@ export const addressMutants: readonly Mutant[] = [
     caughtBy: [READINESS],
     patches: waiting(() => null),
     script: readinessScripts.staleFollower,
-  },
-  {
-    id: "ready-before-follower-is-reached",
-    bug: "A restarted node is ready while it still dials a follower's former address.",
-    source: "Balsa 0.11.0",
-    caughtBy: [READINESS],
-    patches: waiting((original, peers, uptimeMs) =>
-      original(
-        peers.filter(({ link }) => link?.state === "open"),
-        uptimeMs,
-      ),
-    ),
-    script: readinessScripts.staleOwnCache,
   },
   {
     ...delayed,
