@@ -70,7 +70,7 @@ const abandonedRequestFreesLock: Mutant = {
   bug: "A request on a paused node withdraws the entry with which its retry holds the lock.",
   source: "ours, up to 0.11.0, and etcd 3.5.30",
   caughtBy: [HOLDER_KEEPS_ENTRY],
-  firstSeed: 2,
+  firstSeed: 70,
   patches: (countCall) => [
     replace<() => boolean>(LockAttempt.prototype, "mayBeWithdrawn", () => () => {
       countCall();
