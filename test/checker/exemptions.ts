@@ -62,7 +62,6 @@ export const STOP_CODES = {
   failedSyncAtStart: ["fsync_failed", "write_failed", "data_unreadable"],
   readOnlyDisk: ["fsync_failed", "write_failed", "data_unreadable"],
   noSpaceToStart: ["disk_full"],
-  noSpaceForMarker: ["write_failed", "disk_full"],
   corruptMemory: ["memory_corrupted", "state_diverged"],
   wrongPin: ["wrong_cluster"],
   tail: [],

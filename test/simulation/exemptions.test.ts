@@ -39,17 +39,19 @@ test("a fault allows only its own errors, on its node, while it lasts", () =>
     expect(exemptions.mayStop(node, "fsync_failed")).toBe(false);
   }));
 
-test("corrupt memory on a full disk explains only a failed write of the marker", () =>
+test("corrupt memory on a full disk explains only a start that cannot complete the marker", () =>
   play(({ kit, run }) => {
     kit.set("key", "1").wait();
     const node = kit.node(1);
     const { log, snapshots } = node.running;
     run.wrongCopies.add(node);
     node.disk.capacityBytes = 0;
-    expect(run.exemptions.mayStop(node, "write_failed")).toBe(false);
+    expect(run.exemptions.mayStop(node, "disk_full")).toBe(false);
     node.process.run(() => snapshots.markCorrupt({ upTo: log.lastIndex, reason: "a test" }));
-    expect(node.end).toMatchObject({ reason: { code: "write_failed" } });
-    expect(run.exemptions.mayStop(node, "write_failed")).toBe(true);
+    expect(run.exemptions.mayStop(node, "write_failed")).toBe(false);
+    expect(run.exemptions.mayStop(node, "disk_full")).toBe(true);
+    node.disk.capacityBytes = Number.POSITIVE_INFINITY;
+    expect(run.exemptions.mayStop(node, "disk_full")).toBe(false);
   }));
 
 test("a lost tail excuses neither later entries, nor a lost vote, nor a stop", () =>

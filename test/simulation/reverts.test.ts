@@ -1,6 +1,6 @@
 /** All disks are reverted to copies that were taken at different times. */
 import { expect, test } from "bun:test";
-import { FORK_FILE } from "../../src/store/directory/fork-mark";
+import { FORK_FILE } from "../../src/store/directory/fork-marker";
 import { recoverNode } from "../checker/recovery";
 import { REVERTS, Revert } from "../checker/reverts";
 import { CopiedFiles, salvageNow } from "../store/salvage/copied-files";

@@ -90,6 +90,14 @@ const append: Step = (rig) => rig.append(12);
 const snapshot: Step = (rig) => rig.takeSnapshot();
 const markCorrupt: Step = (rig) =>
   rig.opened.snapshots.markCorrupt({ upTo: logIndex(12), reason: "a test" });
+const markOnFullDisk: Step = (rig) => {
+  rig.disk.capacityBytes = 0;
+  try {
+    markCorrupt(rig);
+  } finally {
+    rig.disk.capacityBytes = Number.POSITIVE_INFINITY;
+  }
+};
 const damageSnapshot: Step = (rig) => rig.disk.flipBit(rig.names.at(-1), 40);
 const setDataAside: Step = ({ files }) => whileLocked(files, () => setAside(files));
 
@@ -163,12 +171,14 @@ const TASKS: Record<string, readonly Step[]> = {
   snapshot: [...twoSnapshots, writeSnapshot],
   "installation of a snapshot": [open, append, snapshot, install],
   "marking the state as corrupt": [open, append, markCorrupt],
+  "marking the state on a full disk": [open, append, markOnFullDisk],
   stop: [open, append, close],
   "start after a stop": [...twoSnapshots, close, open],
   "start after a crash": [open, append, kill, open],
   "start without a reserve": [open, spendReserve, close, open],
   "start with a corrupt snapshot": [...twoSnapshots, close, damageSnapshot, open],
   "start with a state marked as corrupt": [open, append, snapshot, markCorrupt, close, open],
+  "start with an empty corruption marker": [...twoSnapshots, markOnFullDisk, kill, open],
   "setting the data aside": [open, append, close, setDataAside, open, append, close, setDataAside],
 };
 

@@ -11,7 +11,7 @@ import type { Naming } from "../../model/enrollment";
 import { FatalError, StartupError } from "../../model/errors";
 import type { NodeId } from "../../model/types";
 import {
-  markRolledBack,
+  createRollbackMarker,
   prepareDamageRecord,
   ROLLBACK_FILE,
   recentReplacements,
@@ -57,7 +57,7 @@ export function prepareReplacement(
   try {
     if (!files.exists(IDENTITY_FILE)) return null;
     const isOutdated = error.code === "copied";
-    if (isOutdated) markRolledBack(files);
+    if (isOutdated) createRollbackMarker(files);
     const count = recentReplacements(files, wallMs).length;
     if (count >= SELF_REPLACEMENTS_MAX) {
       return decline(

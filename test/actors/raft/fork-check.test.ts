@@ -17,7 +17,7 @@ test("a deposed leader is ignored, but stops no node whose term is behind its sn
     onFailure,
     // Releases up to 0.9.0 could restart like this.
     raft: { context: { ...context, currentTerm: term, verifiedIndex: 0 } },
-    snapshots: { markForked() {} },
+    markers: { markForked() {} },
   });
   const sender = { ...deposed.running.identity, from: deposed.id };
   const heartbeat = {

@@ -1,5 +1,5 @@
 import { type ActionKind, drawTarget, type Target } from "../scenario";
-import { isFull } from "./full-disk";
+import { allowFailedStart, isFull } from "./full-disk";
 
 interface Params {
   readonly node: Target;
@@ -23,8 +23,8 @@ export const distrust: ActionKind<Params> = {
     if (victim.witness.lastIndex === 0 || !run.allowForgetting(victim, "tail")) return;
     const { log, snapshots } = victim.running;
     const distrust = { upTo: log.lastIndex, reason: "a majority has another state" };
-    // On a completely full disk, writing the marker fails and stops the node for that reason.
-    if (isFull(victim)) run.exemptions.allowStop(victim, "noSpaceForMarker", () => isFull(victim));
+    // The marker can use up the reserve, without which the node may be unable to start.
+    if (isFull(victim)) allowFailedStart(run, victim);
     // Run as the process, because it may crash partway through.
     victim.process.run(() => snapshots.markCorrupt(distrust));
     victim.kill();

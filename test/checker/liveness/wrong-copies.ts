@@ -4,8 +4,6 @@ import { FatalError } from "../../../src/model/errors";
 import type { SimulatedCluster } from "../../../src/simulation/cluster/cluster";
 import type { ClusterObserver, SimulatedNode } from "../../../src/simulation/node/node";
 import { CORRUPTION_MARKER_FILE } from "../../../src/store/directory/corruption-marker";
-import { RESERVE_FILE } from "../../../src/store/directory/reserve";
-import { NoSpaceError } from "../../../src/store/ports";
 import { isFull } from "../actions/full-disk";
 import { CORRUPTION_DETECTED } from "../check-names";
 import { installs } from "../marks";
@@ -17,14 +15,11 @@ const DETECTION_MS_MAX = 3000;
 
 const resultKey = (result: CommandResult): string => `${result.index} ${canonicalResult(result)}`;
 
-/** Whether the node stopped because the marker did not fit, even after it released its reserve. */
-function hadNoSpaceForMarker(node: SimulatedNode): boolean {
-  const { disk, end } = node;
-  if (end?.kind !== "stopped" || !isFull(node) || disk.has(RESERVE_FILE)) return false;
-  if (!(end.reason instanceof FatalError)) return false;
-  const { cause, message } = end.reason;
-  return cause instanceof NoSpaceError && message.includes(CORRUPTION_MARKER_FILE);
-}
+/** Whether the next start must complete an empty marker, and the disk is still full. */
+const lacksSpaceForMarker = (node: SimulatedNode): boolean =>
+  isFull(node) &&
+  node.disk.has(CORRUPTION_MARKER_FILE) &&
+  node.disk.file(CORRUPTION_MARKER_FILE).size === 0;
 
 export class WrongCopies {
   readonly #cluster: SimulatedCluster;
@@ -57,11 +52,8 @@ export class WrongCopies {
 
   add(node: SimulatedNode): void {
     const { exemptions } = this.#run;
-    const { process } = node;
     exemptions.allowStop(node, "corruptMemory");
-    // A node that has diverged must stop even if it cannot write the marker.
-    const lasts = () => node.process === process && hadNoSpaceForMarker(node);
-    exemptions.allowStop(node, "noSpaceForMarker", lasts);
+    exemptions.allowStop(node, "noSpaceToStart", () => lacksSpaceForMarker(node));
     if (!this.#sinceMs.has(node)) this.#sinceMs.set(node, this.#cluster.clock.nowMs);
   }
 

@@ -1,6 +1,6 @@
 /** Bugs in the detection of a forked history. */
 import { ForkCheck } from "../../../src/actors/raft/fork-check";
-import { SnapshotFiles } from "../../../src/store/snapshots/snapshot-store";
+import { Markers } from "../../../src/store/directory/markers";
 import { FORK_SPARES_MAJORITY, FORKED_NODE_STOPS, NO_CONTRADICTION } from "../check-names";
 import { REVERTS } from "../reverts";
 import { addressMutants } from "./addresses";
@@ -65,7 +65,7 @@ export const forkMutants: readonly Mutant[] = [
     ...missed,
     id: "fork-not-marked",
     bug: "A forked node starts again, and is overwritten.",
-    patches: returning("markForked", undefined, SnapshotFiles.prototype),
+    patches: returning("markForked", undefined, Markers.prototype),
     script: scriptOf("restart"),
   },
   {

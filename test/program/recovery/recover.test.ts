@@ -18,7 +18,7 @@ import {
   CORRUPTION_MARKER_FILE,
   writeCorruptionMarker,
 } from "../../../src/store/directory/corruption-marker";
-import { markRolledBack, ROLLBACK_FILE } from "../../../src/store/directory/damage-records";
+import { createRollbackMarker, ROLLBACK_FILE } from "../../../src/store/directory/damage-records";
 import { HARD_STATE_FILE } from "../../../src/store/directory/hard-state";
 import type { OpenedStore } from "../../../src/store/directory/open-store";
 import { RESTORE_STEP } from "../../../src/store/directory/restore";
@@ -263,7 +263,7 @@ describe("a recovery that crashes at any operation", () => {
 
   test.each([
     [CORRUPTION_MARKER_FILE, markCorrupt],
-    [ROLLBACK_FILE, markRolledBack],
+    [ROLLBACK_FILE, createRollbackMarker],
   ])("keeps %s until the node is the only voter, and can be repeated", (marker, mark) => {
     const seen = new Set<string>();
     for (const survivor of crashed(mark)) {

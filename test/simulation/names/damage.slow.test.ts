@@ -2,8 +2,8 @@
 import { expect, test } from "bun:test";
 import type { SimulatedNode } from "../../../src/simulation/node/node";
 import {
+  createRollbackMarker,
   DAMAGE_PERIOD_MS,
-  markRolledBack,
   ROLLBACK_FILE,
   SELF_REPLACEMENTS_MAX,
 } from "../../../src/store/directory/damage-records";
@@ -169,7 +169,7 @@ test("nodes that are all marked as rolled back advise a recovery instead of a re
   for (const node of three) stage.kill(node);
   for (const node of three) {
     stage.expectDamage(node);
-    markRolledBack(node.disk.mount(stage.cluster.clock));
+    createRollbackMarker(node.disk.mount(stage.cluster.clock));
     stage.boot(node);
   }
   stage.run(1_000);

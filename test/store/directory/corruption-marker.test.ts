@@ -9,16 +9,19 @@ import type { RecoverCommand } from "../../../src/program/config/flags";
 import { recover } from "../../../src/program/recovery/recover";
 import {
   CORRUPTION_MARKER_FILE,
+  createEmptyCorruptionMarker,
   readCorruptionMarker,
   writeCorruptionMarker,
 } from "../../../src/store/directory/corruption-marker";
+import type { FileSystem } from "../../../src/store/ports";
+import { SnapshotRig } from "../snapshots/snapshot-rig";
 import { StoreRig } from "../store-rig";
 
 const ENTRIES = 30;
-const reason = "a majority has another state";
+const MARKER = { upTo: logIndex(ENTRIES), reason: "a majority has another state" };
 
 /** A stopped node with a log, a vote and a corruption marker. */
-function distrusted() {
+function distrusted(mark: (files: FileSystem) => void) {
   const rig = new StoreRig();
   const opened = rig.open({ onDurable: () => {} });
   const command = encodeCommand({ op: "raiseLevel", idempotencyKey: "x".repeat(200), level: 4 });
@@ -31,15 +34,22 @@ function distrusted() {
   rig.close(opened);
   rig.isDamaged = true;
   const files = rig.disk.mount(rig.clock);
-  writeCorruptionMarker(files, { upTo: logIndex(ENTRIES), reason });
+  mark(files);
   return { rig };
 }
 
 const blank = { entries: [], snapshot: null, lostUpTo: ENTRIES };
 
-describe("a state marked as corrupt", () => {
+describe.each([
+  ["a complete", (files: FileSystem) => writeCorruptionMarker(files, MARKER), MARKER.reason],
+  [
+    "an empty",
+    createEmptyCorruptionMarker,
+    "the state of this node differed from the majority's while its disk was full",
+  ],
+])("a state with %s corruption marker", (_, mark, reason) => {
   test("is discarded with the log, keeping the vote, identity and acknowledged index", () => {
-    const { rig } = distrusted();
+    const { rig } = distrusted(mark);
     const { identity, recovered } = rig.open();
     expect(recovered).toMatchObject({ ...blank, discarded: reason });
     expect(recovered.hardState).toMatchObject({ votedFor: 2 });
@@ -48,11 +58,11 @@ describe("a state marked as corrupt", () => {
   });
 
   test("is never partly used after a power failure while it is discarded", () => {
-    const counted = distrusted().rig;
+    const counted = distrusted(mark).rig;
     const count = counted.operationsOf(() => counted.open());
     expect(count).toBeGreaterThan(10);
     for (let operation = 0; operation < count; operation++) {
-      const { rig } = distrusted();
+      const { rig } = distrusted(mark);
       rig.dieAt(operation);
       expect(rig.survives(() => rig.open())).toBe(false);
       rig.disk.crash(() => 0.5);
@@ -63,7 +73,7 @@ describe("a state marked as corrupt", () => {
   });
 
   test("is kept for disaster recovery, which warns and uses it only if forced", async () => {
-    const { rig } = distrusted();
+    const { rig } = distrusted(mark);
     const events: string[] = [];
     const run = async (isForced: boolean) => {
       const command = {
@@ -89,4 +99,17 @@ describe("a state marked as corrupt", () => {
     expect(recovered.discarded).toBeNull();
     expect(recovered.snapshot?.info.lastIndex).toBe(logIndex(ENTRIES + 1));
   });
+});
+
+test("an empty marker covers the entries that only a snapshot or the log knows of", () => {
+  for (const laterEntries of [0, 3]) {
+    const rig = new SnapshotRig();
+    rig.open();
+    rig.append(12);
+    rig.takeSnapshot();
+    if (laterEntries > 0) rig.append(laterEntries);
+    rig.disk.crash(() => 0);
+    createEmptyCorruptionMarker(rig.disk.mount(rig.clock));
+    expect(rig.open().recovered).toMatchObject({ ...blank, lostUpTo: 12 + laterEntries });
+  }
 });

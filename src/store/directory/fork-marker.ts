@@ -1,24 +1,21 @@
 /** The empty file that keeps a node from starting after the cluster has left its history. */
 import { FatalError } from "../../model/errors";
 import type { FileSystem } from "../ports";
-import { recoverCommand } from "./data-files";
+import { createMarker, recoverCommand, removeMarker } from "./data-files";
 
 export const FORK_FILE = "forked.balsa";
 
-export function writeForkMark(files: FileSystem): void {
-  files.open(FORK_FILE, { create: true }).close();
-  files.syncDirectory();
+export function createForkMarker(files: FileSystem): void {
+  createMarker(files, FORK_FILE);
 }
 
 /** For a recovery, which makes this node's history that of the cluster. */
-export function removeForkMark(files: FileSystem): void {
-  if (!files.exists(FORK_FILE)) return;
-  files.remove(FORK_FILE);
-  files.syncDirectory();
+export function removeForkMarker(files: FileSystem): void {
+  removeMarker(files, FORK_FILE);
 }
 
 /** Throws `FatalError` `history_forked` if the directory is marked. */
-export function checkForkMark(files: FileSystem): void {
+export function checkForkMarker(files: FileSystem): void {
   if (!files.exists(FORK_FILE)) return;
   throw historyForked(files.describe(""), `recorded in ${files.describe(FORK_FILE)}`);
 }
