@@ -23,6 +23,7 @@ import { writeFailed } from "../../src/store/directory/data-files";
 import { openStore } from "../../src/store/directory/open-store";
 import { NoSpaceError } from "../../src/store/ports";
 import { founders, makeEntries, tinyLimits } from "../store/store-rig";
+import { asPlainUser } from "../support/plain-user";
 import { requires } from "../support/requirements";
 
 const directories: string[] = [];
@@ -36,17 +37,6 @@ function newDirectory(): string {
 afterEach(() => {
   for (const path of directories.splice(0)) rmSync(path, { recursive: true });
 });
-
-/** Runs `work` without root privileges, because root ignores file permissions. */
-function asPlainUser(work: () => void): void {
-  const user = process.geteuid?.() ?? 0;
-  if (user === 0) process.seteuid?.(65_534);
-  try {
-    work();
-  } finally {
-    process.seteuid?.(user);
-  }
-}
 
 /** Another process that takes the lock, says so, and holds it until it is killed. */
 async function lockElsewhere(path: string) {

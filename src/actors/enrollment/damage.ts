@@ -17,7 +17,7 @@ import {
   recentReplacements,
   SELF_REPLACEMENTS_MAX,
 } from "../../store/directory/damage-records";
-import { adviceToSalvage } from "../../store/directory/data-files";
+import { adviceToSalvage, describeWithAdvice } from "../../store/directory/data-files";
 import { IDENTITY_FILE, readIdentity, type StoredIdentity } from "../../store/directory/identity";
 import type { FileSystem } from "../../store/ports";
 import type { Logger } from "../runtime/logger";
@@ -70,7 +70,7 @@ export function prepareReplacement(
     const lastResort = adviceToSalvage(files.describe(IDENTITY_FILE));
     return { clusterId, diskId, lastResort, cause: `${error.code}: ${error.message}`, isOutdated };
   } catch (failure) {
-    return decline(`its data directory cannot be used: ${failure}`);
+    return decline(`its data directory cannot be used: ${describeWithAdvice(failure)}`);
   }
 }
 

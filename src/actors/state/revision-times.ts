@@ -7,6 +7,7 @@
  * and a node has no times for the revisions that it received in a snapshot.
  */
 import { type LogEntry, type Revision, revision, type SnapshotInfo } from "../../model/types";
+import { describeWithAdvice } from "../../store/directory/data-files";
 import type { RevisionSpan, RevisionTimesFile } from "../../store/directory/revision-times-file";
 import type { KvReader } from "../../store/kv/kv-reader";
 import type { ClusterTime } from "../raft/cluster-time";
@@ -228,7 +229,8 @@ export class RevisionTimes implements Module {
     try {
       if (file !== null) work(file);
     } catch (error) {
-      if (!this.#hasWarned) logger("warn", `the times of revisions cannot be stored: ${error}`);
+      const message = `the times of revisions cannot be stored: ${describeWithAdvice(error)}`;
+      if (!this.#hasWarned) logger("warn", message);
       this.#hasWarned = true;
     }
   }

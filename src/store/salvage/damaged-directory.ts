@@ -1,6 +1,6 @@
 /** Reads a data directory on a failing disk, and collects the damage that its readers find. */
 import { FatalError } from "../../model/errors";
-import { isDiskError } from "../directory/data-files";
+import { DanglingLinkError, isDiskError } from "../directory/data-files";
 import { type ReadableFile, type ReadableFiles, SnapshotDamagedError } from "../ports";
 
 export interface Damage {
@@ -97,4 +97,7 @@ export class DamagedDirectory implements ReadableFiles {
 }
 
 const isDamage = (error: unknown): error is Error =>
-  error instanceof FatalError || error instanceof SnapshotDamagedError || isDiskError(error);
+  error instanceof FatalError ||
+  error instanceof SnapshotDamagedError ||
+  error instanceof DanglingLinkError ||
+  isDiskError(error);
