@@ -43,6 +43,8 @@ procedure("lost majority, with pinned nodes, backups and a running client", asyn
 
   const setAside = section("recovery.md#Files that were set aside");
   await operator.run(setAside.command("mkdir"));
+  await operator.run(setAside.command("mktemp"));
+  await operator.run(setAside.command("mkdir"));
   await operator.run(setAside.command("balsa salvage"));
   expect(await operator.run("balsa backup verify aside.backup --json")).toContain(oldId);
 });
@@ -61,16 +63,20 @@ procedure("salvage of three nodes that are damaged in different entries", async 
       .replaceAll(/(\/|--name )a\b/g, `$1${name}`)
       .replace(apiOf("a"), apiOf(name));
   for (const name of "abc") {
+    const copy = `${commandFor(name, "mktemp")}\n${commandFor(name, "cp -a")}`;
+    await operator.run(`${copy}\ntouch rescue/${name}/outdated`);
     const path = operator.path(`data/${name}/log-00000001-0000000000000001.balsa`);
     const bytes = readFileSync(path);
     bytes[bytes.indexOf(`value of ${name}`)] ^= 1;
     writeFileSync(path, bytes);
-    await operator.run(commandFor(name, "cp -a"));
+    // A repeated copy neither nests nor keeps a file of the earlier one.
+    await operator.run(copy);
+    await operator.run(`diff -r data/${name} rescue/${name}`);
   }
 
   await operator.replay(steps.block("balsa salvage"));
   for (const name of "abc")
-    operator.start(name, commandFor(name, "balsa restore"), commandFor(name, "mv "));
+    operator.start(name, commandFor(name, "balsa restore"), commandFor(name, "mv data"));
   expect((await operator.settled(apiOf("a"), "abc")).cluster_id).not.toBe(oldId);
   for (const name of "abcd")
     expect((await operator.client(apiOf("b")).get(name))?.value).toBe(`value of ${name}`);
