@@ -30,3 +30,21 @@ test.each([
   const { exitCode, stderr } = await runProgram(["sh", "-c", readPage("src/exec-bun.sh")], { env });
   expect([exitCode, stderr]).toEqual([row.exitCode, expect.stringMatching(row.message)]);
 });
+
+test.each([
+  { shell: "arm64", installed: ["x64"], chosen: "x64" },
+  { shell: "x86_64", installed: ["aarch64"], chosen: "aarch64" },
+  { shell: "arm64", installed: ["x64", "aarch64"], chosen: "aarch64" },
+  { shell: "x86_64", installed: ["x64", "aarch64"], chosen: "x64" },
+])("a macOS shell on $shell runs the Bun for $chosen", async ({ chosen, installed, shell }) => {
+  const folder = mkdtempSync(join(tmpdir(), "balsa runtime "));
+  using _ = { [Symbol.dispose]: () => rmSync(folder, { recursive: true }) };
+  for (const processor of installed) {
+    const bin = join(folder, `node_modules/@balsa/bun-darwin-${processor}/bin`);
+    mkdirSync(bin, { recursive: true });
+    writeFileSync(join(bin, "bun"), `#!/bin/sh\necho ${processor}\n`, { mode: 0o755 });
+  }
+  const script = `uname() { echo Darwin ${shell}; }; ldd() { :; }\n${readPage("src/exec-bun.sh")}`;
+  const env = { source: join(folder, "src"), PATH: process.env.PATH };
+  expect((await runProgram(["sh", "-c", script], { env })).stdout).toBe(`${chosen}\n`);
+});
