@@ -20,6 +20,16 @@ export interface DirectoryLock {
   release(): void;
 }
 
+/** Throws `StartupError` on Windows, which has no `flock`. Call it before creating any file. */
+export function checkLockSupport(): void {
+  if (process.platform !== "win32") return;
+  throw new StartupError(
+    "data_unreadable",
+    "a data directory cannot be locked on Windows, so run this in WSL, " +
+      "the Windows Subsystem for Linux",
+  );
+}
+
 /**
  * Acquires the lock at `path`. Throws `StartupError` with `data_locked` if another process holds
  * it, or with `data_unreadable` if locking is unsupported. Errors from opening the file propagate.

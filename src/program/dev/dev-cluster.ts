@@ -8,6 +8,7 @@
  * supervisor that restarts gets it from the survivors, and it ends when the whole cluster stops.
  */
 import { mkdirSync } from "node:fs";
+import { checkLockSupport } from "../../platform/directory-lock";
 import type { DevOptions } from "../cli/commands/dev";
 import { UsageError } from "../cli/exit-codes";
 import { type LogStream, logStreamTo } from "../process/log-stream";
@@ -28,6 +29,7 @@ const POLL_MS = 100;
  * stopped. Throws if the ports or the data are in use.
  */
 export async function runDev(options: DevOptions, only?: string): Promise<never> {
+  checkLockSupport();
   const founders = FOUNDERS.filter((id) => [undefined, `${id}`, `n${id}`].includes(only));
   if (founders.length === 0) throw new UsageError(`dev run takes one of ${FOUNDERS.join(", ")}`);
   const layout = new Layout(options);
