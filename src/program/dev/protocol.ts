@@ -1,8 +1,7 @@
 /** The messages between the `dev` commands, the supervisors and their nodes. */
-import { existsSync } from "node:fs";
-import { join, relative } from "node:path";
 import type { Configuration } from "../../model/types";
 import type { DevOptions } from "../cli/commands/dev";
+import { findSocket, socketPath } from "./control-socket";
 import { FOUNDERS } from "./layout";
 
 /** The nodes that are cut off from the others, and their peer addresses. */
@@ -58,20 +57,14 @@ export interface SupervisorState {
 /** Only a suspended supervisor takes this long. */
 const RESPONSE_TIMEOUT_MS = 30_000;
 
-/** Returns the shorter spelling of the socket's path, because such paths have a length limit. */
-export function socketPath(data: string, founder: number): string {
-  const path = join(data, `dev-${founder}.sock`);
-  return relative("", path).length < path.length ? relative("", path) : path;
-}
-
 /** Returns null if the supervisor is not running. Throws if it rejects the request. */
 export async function callSupervisor(
   data: string,
   founder: number,
   request: SupervisorRequest,
 ): Promise<SupervisorState | null> {
-  const unix = socketPath(data, founder);
-  if (!existsSync(unix)) return null;
+  const unix = findSocket(socketPath(data, founder));
+  if (unix === null) return null;
   const signal = AbortSignal.timeout(RESPONSE_TIMEOUT_MS);
   const init = { unix, signal, method: "POST", proxy: false, body: JSON.stringify(request) };
   const response = await fetch("http://localhost/", init).catch(() => null);
