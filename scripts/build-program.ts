@@ -1,4 +1,5 @@
 /** Bundles the server and the CLI with Bun's bytecode, for the installed package. */
+import { rmSync } from "node:fs";
 import { basename, dirname, join, relative } from "node:path";
 import type { BunPlugin } from "bun";
 import type { LicenseNotices } from "../src/program/pages/license-notices";
@@ -33,9 +34,15 @@ const installedImportMeta = (root: string): BunPlugin => ({
 
 /** Writes the bundle and its bytecode, which other versions of Bun ignore. */
 export async function buildProgram(root: string, notices: LicenseNotices): Promise<void> {
+  const outdir = join(root, dirname(BUNDLE_FILE));
+  if (process.platform === "win32") {
+    // The bundle would contain Windows paths. Without one, an installed `balsa` runs its source.
+    rmSync(outdir, { recursive: true, force: true });
+    return;
+  }
   const { metafile } = await Bun.build({
     entrypoints: [join(root, "src/program/start.ts")],
-    outdir: join(root, dirname(BUNDLE_FILE)),
+    outdir,
     naming: basename(BUNDLE_FILE),
     target: "bun",
     // Outside a compiled binary, bytecode requires CommonJS.

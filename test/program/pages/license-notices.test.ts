@@ -1,8 +1,12 @@
 import { afterAll, expect, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
-import { LicenseNotices, NOTICES_FILE } from "../../../src/program/pages/license-notices";
+import { join, win32 } from "node:path";
+import {
+  LicenseNotices,
+  NOTICES_FILE,
+  packageFolder,
+} from "../../../src/program/pages/license-notices";
 import { reportFiles } from "../../../src/program/pages/static-files";
 import { projectRoot } from "../../architecture/source";
 import { noticedNames } from "../../support/notices";
@@ -61,4 +65,11 @@ test("the static playground has the notices of its libraries", async () => {
   expect(await runProgram(command, { cwd: projectRoot })).toMatchObject({ exitCode: 0 });
   const names = noticedNames(await Bun.file(join(folder, NOTICES_FILE)).text());
   expect(names).toEqual(expect.arrayContaining(["elkjs", "elysia", "preact", "xstate"]));
+});
+
+test("finds the innermost package in a Windows path", () => {
+  for (const name of ["inner", "@scope/inner"]) {
+    const folder = win32.join("C:/My Projects/node_modules/outer/node_modules", name);
+    expect(packageFolder(win32.join(folder, "lib/index.js"))).toBe(folder);
+  }
 });
