@@ -6,6 +6,7 @@
  * Smaller blocks, and finally single changes, cover both ends of the history. A sorted block holds
  * two bytes for each change, and no keys.
  */
+import { bisect } from "../../base/bisect";
 import { isWithin, type KeySpan } from "../../model/txn";
 import type { Key } from "../../model/types";
 import type { ChangeReader } from "../../store/kv/change-reader";
@@ -128,17 +129,4 @@ export class HistoryIndex {
     entries.sort((a, b) => (a.key < b.key ? -1 : Number(a.key > b.key)));
     return Uint16Array.from(entries, ({ offset }) => offset);
   }
-}
-
-/** Returns the first rank in [low, high) that fails the test, or `high`. It is often at an end. */
-function bisect(low: number, high: number, test: (rank: number) => boolean): number {
-  if (low === high || !test(low)) return low;
-  if (test(high - 1)) return high;
-  let [passing, failing] = [low, high - 1];
-  while (failing - passing > 1) {
-    const middle = Math.floor((passing + failing) / 2);
-    if (test(middle)) passing = middle;
-    else failing = middle;
-  }
-  return failing;
 }

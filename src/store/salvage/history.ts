@@ -10,9 +10,11 @@
  *     b:  ---  6/1  7/2  ---
  *     c:  5/1  6/1  7/1                   result: 5/1  6/1  7/2  8/2  9/2
  *
+ * Here, b shows that term 2 begins after 6/1, and a continues that term, so c's 7/1 was replaced.
  * As in an election, the highest term wins (§5.4.1). Entries that conflict with a committed one are
  * left out, because their clients may have been notified that they failed.
  */
+import { bisect } from "../../base/bisect";
 import { type Extent, lastIndexOf } from "./log-fragment";
 
 export interface Position {
@@ -64,67 +66,85 @@ export class History {
     );
   }
 
+  /** Returns null if all files can belong to one history, which `join` requires. */
   findContradiction(): Contradiction | null {
     return this.#findConflictingCommits() ?? this.#findReusedTerm();
   }
 
-  /** Returns the entries to apply after the snapshot that ends at `base`. */
+  /**
+   * Returns the entries to apply after the snapshot that ends at `base`. It grows the tree from
+   * there, term by term, and returns the path to the end of the last branch.
+   */
   join(base: Position): readonly Step[] {
     let last: Branch = { parent: null, firstIndex: base.index, lastIndex: base.index, steps: [] };
     const branches = new Map([[base.term, last]]);
-    const starts = this.#findStarts();
+    const branchPoints = this.#findBranchPoints();
     for (const extent of this.#extents) {
       const { term } = extent;
-      const branch = branches.get(term) ?? connect(starts.get(term), branches);
-      if (branch === null || extent.firstIndex > branch.lastIndex + 1) continue;
-      const firstIndex = branch.lastIndex + 1;
-      const earlier = this.#committedAround((one) => one.term >= term).before;
-      const later = this.#committedAround((one) => one.term > term).after;
-      const lastIndex = Math.min(lastIndexOf(extent), (later?.index ?? Infinity) - 1);
-      if (firstIndex <= (earlier?.index ?? 0) || firstIndex > lastIndex) continue;
-      branch.steps.push({ extent, firstIndex, lastIndex });
-      branch.lastIndex = lastIndex;
+      const branch = branches.get(term) ?? connect(branchPoints.get(term), branches);
+      if (branch === null) continue;
+      const step = this.#findStep(extent, branch.lastIndex + 1);
+      if (step === null) continue;
+      branch.steps.push(step);
+      branch.lastIndex = step.lastIndex;
       branches.set(term, branch);
       last = branch;
     }
     return collectSteps(last);
   }
 
+  /**
+   * Returns the extent's entries from `firstIndex` on, or null if it has none to add there. They
+   * must lie after all committed entries of earlier terms, and before those of later terms.
+   */
+  #findStep(extent: Extent, firstIndex: number): Step | null {
+    const earlier = this.#splitCommitted(({ term }) => term < extent.term).before;
+    const later = this.#splitCommitted(({ term }) => term <= extent.term).after;
+    if (firstIndex < extent.firstIndex || firstIndex <= (earlier?.index ?? 0)) return null;
+    const lastIndex = Math.min(lastIndexOf(extent), (later?.index ?? Infinity) - 1);
+    return firstIndex <= lastIndex ? { extent, firstIndex, lastIndex } : null;
+  }
+
   /** Returns the entry before the first of each term, where that is proven. */
-  #findStarts(): ReadonlyMap<number, Position> {
-    const starts = new Map<number, Position>();
-    for (const { firstIndex, fragment, previousTerm, term } of this.#extents) {
-      const index = firstIndex - 1;
-      // If the entry before the extent is committed, any node's committed entry there is the same.
-      const isCommitted = index <= fragment.commitIndex || this.#termFrom(firstIndex) === term;
-      const before = previousTerm ?? (isCommitted ? this.#termFrom(index) : null);
-      if (before !== null && before < term) starts.set(term, { index, term: before });
+  #findBranchPoints(): ReadonlyMap<number, Position> {
+    const points = new Map<number, Position>();
+    for (const extent of this.#extents) {
+      const term = extent.previousTerm ?? this.#inferPreviousTerm(extent);
+      if (term !== null && term < extent.term)
+        points.set(extent.term, { index: extent.firstIndex - 1, term });
     }
-    return starts;
+    return points;
+  }
+
+  /**
+   * If the entry before the extent is damaged but committed, any node's committed entry at that
+   * index is the same. It is committed if its own log says so, or if the entry after it is.
+   */
+  #inferPreviousTerm({ firstIndex, fragment, term }: Extent): number | null {
+    const index = firstIndex - 1;
+    const isCommitted = index <= fragment.commitIndex || this.#committedTerm(firstIndex) === term;
+    return isCommitted ? this.#committedTerm(index) : null;
   }
 
   /**
    * Returns the term of the first known committed entry from `index` on. If an entry of that term
    * exists at `index`, it is committed too.
    */
-  #termFrom(index: number): number | null {
+  #committedTerm(index: number): number | null {
     if (index === 0) return 0;
-    return this.#committedAround((one) => one.index >= index).after?.term ?? null;
+    return this.#splitCommitted((one) => one.index < index).after?.term ?? null;
   }
 
-  /** Finds by bisection where `isAfter` becomes true, and returns the entries on both sides. */
-  #committedAround(
-    isAfter: (one: Committed) => boolean,
+  /** Returns the last committed entry for which `isBefore` is true, and the one after it. */
+  #splitCommitted(
+    isBefore: (one: Committed) => boolean,
   ): Record<"before" | "after", Committed | undefined> {
-    let low = 0;
-    let high = this.#committed.length;
-    while (low < high) {
-      const middle = (low + high) >>> 1;
-      const one = this.#committed[middle];
-      if (one !== undefined && isAfter(one)) high = middle;
-      else low = middle + 1;
-    }
-    return { before: this.#committed[low - 1], after: this.#committed[low] };
+    const committed = this.#committed;
+    const position = bisect(0, committed.length, (at) => {
+      const one = committed[at];
+      return one !== undefined && isBefore(one);
+    });
+    return { before: committed[position - 1], after: committed[position] };
   }
 
   /** All committed entries are in one log, in which a higher term has higher indexes. */
@@ -156,6 +176,7 @@ export class History {
   }
 }
 
+/** Returns the first and the last committed entry of the extent, which stand for all between. */
 function committedEnds(extent: Extent): readonly Committed[] {
   const { firstIndex, fragment, term } = extent;
   const lastIndex = Math.min(lastIndexOf(extent), fragment.commitIndex);
@@ -164,7 +185,7 @@ function committedEnds(extent: Extent): readonly Committed[] {
   return [firstIndex, lastIndex].map((index) => ({ index, term, path }));
 }
 
-/** `later` does not start before `earlier`. */
+/** Returns the first index at which the entries differ. `later` must not start before `earlier`. */
 function findDifference(earlier: Extent, later: Extent): number | null {
   const shift = later.firstIndex - earlier.firstIndex;
   const position = later.checksums.findIndex(

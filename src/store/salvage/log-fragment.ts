@@ -1,6 +1,19 @@
-/** Replays scanned batches into extents, which locate entries without keeping them in memory. */
+/**
+ * Replays the scanned batches of one log, and keeps the locations of the entries that remain.
+ *
+ *     batch:      1         2         3          4 (lost)   5
+ *     entries:    1/1 2/1   3/1 4/1   4/2 5/2    ???        8/2 xxx 10/2       index/term
+ *     extents:    [1/1 2/1 3/1]       [4/2 5/2]             [8/2]   [10/2]
+ *     fragments:  -----------------------------             --------------
+ *
+ * An extent is a range of intact entries of one term. A fragment has the extents of consecutive
+ * batches, so they are known to have been in the log together. Batch 3 has replaced entry 4/1. The
+ * lost batch may have replaced entries too, so batch 5 proves nothing about the first fragment.
+ */
+import type { SegmentHead } from "../log/segment-format";
 import type { DamagedDirectory } from "./damaged-directory";
-import type { ScannedBatch, ScannedEntry } from "./segment-scan";
+import type { ScannedBatch, ScannedEntry } from "./record-walk";
+import type { ScannedSegment } from "./segment-scan";
 
 export interface SegmentFile {
   readonly directory: DamagedDirectory;
@@ -25,24 +38,67 @@ export interface Extent {
 export const lastIndexOf = ({ firstIndex, offsets }: Extent): number =>
   firstIndex + offsets.length - 1;
 
-/**
- * What consecutive batches of one log have left. A lost batch ends a fragment, because it may have
- * replaced entries: later batches then prove nothing about the earlier ones.
- */
-export class LogFragment {
+export class LogFragments {
+  readonly #fragments: LogFragment[] = [];
+
+  get extents(): readonly Extent[] {
+    return this.#fragments.flatMap(({ extents }) => extents);
+  }
+
+  /** Segments must be added in order. `head` is null if it is damaged. */
+  addSegment(file: SegmentFile, head: SegmentHead | null, scanned: ScannedSegment): void {
+    if (head?.isReset) {
+      // A reset follows a snapshot, whose entries are committed.
+      const fragment = this.#begin({ isSearched: false });
+      fragment.lastBatch = head.previousBatch;
+      fragment.commitIndex = head.previousIndex;
+    }
+    for (const batch of scanned.proven.filter(hasEntries)) this.#addProven(batch, file);
+    for (const run of scanned.searched) {
+      const fragment = this.#begin({ isSearched: true });
+      for (const batch of run.filter(hasEntries)) fragment.add(batch, file);
+    }
+  }
+
+  #addProven(batch: ScannedBatch, file: SegmentFile): void {
+    const last = this.#fragments.at(-1);
+    const continued = last?.isFollowedBy(batch) ? last : null;
+    continued?.add(batch, file);
+    // A searched fragment may be discarded, so the batch also begins a proven one.
+    if (continued === null || continued.isSearched)
+      this.#begin({ isSearched: false }).add(batch, file);
+  }
+
+  #begin({ isSearched }: Pick<LogFragment, "isSearched">): LogFragment {
+    const fragment = new LogFragment(isSearched);
+    this.#fragments.push(fragment);
+    return fragment;
+  }
+}
+
+const hasEntries = ({ entries }: ScannedBatch): boolean => entries.length > 0;
+
+class LogFragment {
   /** Ordered by index. Damaged entries leave gaps. */
   readonly extents: Extent[] = [];
   /** The log of this fragment was committed up to here. */
   commitIndex = 0;
+  /** The number of its last batch, if that is known. */
+  lastBatch: number | null = null;
 
   constructor(
-    /** Null if it is unknown. */
-    public lastBatch: number | null,
-    /** Whether a search has found its batches. */
+    /** Whether a search has found its batches; see `segment-scan.ts`. */
     readonly isSearched: boolean,
   ) {}
 
-  /** The batch must have an entry. As in `ReplayedLog`, it commits only what is read of it. */
+  isFollowedBy({ number }: ScannedBatch): boolean {
+    return this.lastBatch !== null && number === this.lastBatch + 1;
+  }
+
+  /**
+   * Each entry replaces those from its index on. The batch's commit index applies only up to the
+   * entries that were found, because a lost one would leave an uncommitted entry in its position.
+   */
   add({ entries, header, number }: ScannedBatch, file: SegmentFile): void {
     this.lastBatch = number;
     for (const entry of entries) {

@@ -1,5 +1,8 @@
 /** A copy of a data directory that a test can damage, and that has no way to write. */
+import { SimulatedDisk } from "../../../src/simulation/disk/disk";
+import { replaceFile } from "../../../src/store/directory/data-files";
 import { salvage } from "../../../src/store/salvage/salvage";
+import { FakeClock } from "../../support/fake-clock";
 
 export const BLOCK_BYTES = 4096;
 
@@ -17,6 +20,14 @@ export class CopiedFiles {
       copy.files.set(name, file.read(0, file.size));
     }
     return copy;
+  }
+
+  /** Returns a writable disk with these files. Bad sectors become zeros, as in a copy by `dd`. */
+  toDisk() {
+    const disk = new SimulatedDisk();
+    const files = disk.mount(new FakeClock());
+    for (const name of this.list()) replaceFile(files, name, [this.readable(name)]);
+    return disk;
   }
 
   clone() {

@@ -1,6 +1,7 @@
 /** Simulated clusters with eventful histories, and a model of every entry that a node appended. */
 import { termAt } from "../../../src/machines/raft/log-shape";
 import { runUntilSettled, simulate } from "../../../src/simulation";
+import { tinyStore } from "../../../src/simulation/cluster/cluster";
 import { randomFrom } from "../../support/seeded-random";
 import { CopiedFiles } from "./copied-files";
 
@@ -39,6 +40,8 @@ export async function runHistory(seed: number) {
     seed,
     nodes: pick([1, 3, 3, 3, 3, 5]),
     snapshotEntries: pick([40, 90, 1000]),
+    // Large segments have space for intact records between several bad blocks.
+    storeLimits: pick([tinyStore, { ...tinyStore, segmentBytesMax: 64 * 1024 }]),
   });
   const model = recordEntries(sim);
   let writes = 0;

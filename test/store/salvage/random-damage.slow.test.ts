@@ -3,48 +3,14 @@ import { expect, test } from "bun:test";
 import { textToKey } from "../../../src/model/key";
 import { Survivor } from "../../../src/store/directory/survivor";
 import { seededRandom } from "../../support/seeded-random";
-import { BLOCK_BYTES, salvageNow } from "./copied-files";
+import { salvageNow } from "./copied-files";
+import { damageFile } from "./disk-damage";
 import { chainOf, idOf, KEYS, runHistory } from "./histories";
 
 const CASES = Number(process.env.BALSA_SALVAGE_CASES ?? 120);
 const CASES_PER_HISTORY = 10;
-const { below, pick, seed } = seededRandom("salvage");
-
-function blockAt(bytes, offset, size) {
-  const start = offset - (offset % size);
-  return bytes.subarray(start, start + size);
-}
-
-const DAMAGE = {
-  flippedBit({ bytes, offset }) {
-    bytes[offset] ^= 1 << below(8);
-  },
-  zeroedSector: ({ bytes, offset }) => blockAt(bytes, offset, 512).fill(0),
-  zeroedBlock: ({ bytes, offset }) => blockAt(bytes, offset, BLOCK_BYTES).fill(0),
-  garbage({ bytes, offset }) {
-    const block = blockAt(bytes, offset, pick([512, BLOCK_BYTES]));
-    block.set(block.map(() => below(256)));
-  },
-  misdirectedWrite({ bytes, offset }) {
-    const block = blockAt(bytes, offset, 512);
-    block.set(blockAt(bytes, below(bytes.length), 512).slice(0, block.length));
-  },
-  badSector: ({ directory, name, offset }) => directory.badSectors.set(name, [offset]),
-  truncation: ({ bytes, directory, name, offset }) =>
-    directory.files.set(name, bytes.slice(0, offset)),
-  deletion: ({ directory, name }) => directory.files.delete(name),
-};
-
-/** Returns a description of what it did. */
-function damage(directory) {
-  const name = pick(directory.named(pick(["log", "log", "log", "snapshot", "hard", "identity"])));
-  if (name === undefined) return directory.named("log").length > 0 ? damage(directory) : "nothing";
-  const bytes = directory.files.get(name);
-  const offset = below(bytes.findLastIndex((byte) => byte !== 0) + 1);
-  const kind = pick(Object.keys(DAMAGE));
-  DAMAGE[kind]({ bytes, directory, name, offset });
-  return `${kind} at ${offset} of ${directory.describe(name)}`;
-}
+const random = seededRandom("salvage");
+const { below, pick, seed } = random;
 
 /** The last committed entry that unchanged snapshots and records, wherever they are, lead to. */
 function reachableIndex(history, directories) {
@@ -100,7 +66,9 @@ function runCase(history, historySeed) {
   const first = below(directories.length);
   const rotated = [...directories.slice(first), ...directories.slice(0, first)];
   const victims = rotated.slice(0, pick([1, 2, Infinity, Infinity]));
-  const done = victims.flatMap((one) => Array.from({ length: 1 + below(3) }, () => damage(one)));
+  const done = victims.flatMap((one) =>
+    Array.from({ length: 1 + below(3) }, () => damageFile(one, random)),
+  );
   const label = `history ${historySeed}: ${done.join(", ")}`;
   const before = fingerprint(directories);
   const result = salvageNow(directories);

@@ -2,19 +2,21 @@ import { expect, spyOn, test } from "bun:test";
 import { ByteReader } from "../../../src/codec/byte-reader";
 import { encodeCommand } from "../../../src/codec/commands";
 import { encodeEntry } from "../../../src/codec/entries";
+import { finalId, provisionalId } from "../../../src/model/cluster-id";
 import { encodePreamble } from "../../../src/store/directory/data-files";
 import { KvProjection } from "../../../src/store/kv/kv-projection";
 import { BATCH_HEADER_BYTES, encodeBatch } from "../../../src/store/log/segment-format";
 import { scanBatches } from "../../../src/store/salvage/segment-scan";
 import { snapshotName } from "../../../src/store/snapshots/snapshot-file";
 import { setCommand, text } from "../kv/applied-log";
-import { foldOf, SnapshotRig, snapshotOf } from "../snapshots/snapshot-rig";
+import { entryAt, foldOf, SnapshotRig, snapshotOf } from "../snapshots/snapshot-rig";
 import { CopiedFiles, salvageNow } from "./copied-files";
 
 const LOG = "log-00000001-0000000000000001.balsa";
 
+/** `value` can also be a whole command. */
 function entry(index, term, value = text(`<${index}/${term}>`)) {
-  const command = encodeCommand(setCommand(`key ${index}`, value));
+  const command = encodeCommand(value.op ? value : setCommand(`key ${index}`, value));
   return encodeEntry({ kind: "command", command }, { index, term, timeMs: index });
 }
 
@@ -191,12 +193,89 @@ test("a snapshot without its log is compared with other snapshots, or causes a w
   ]);
 });
 
-test("uses a snapshot that a copy has padded", () => {
-  expect(endOf(withSnapshot(damage(directory("1/1 2/1"), 1, 1), { padding: 4095 }))).toBe("2/1");
+test.each([1, 4095, 4096, 65_535, 1_000_000])("uses a snapshot padded with %i zeros", (padding) => {
+  expect(endOf(withSnapshot(damage(directory("1/1 2/1"), 1, 1), { padding }))).toBe("2/1");
 });
 
 test("garbage after the last synced batch does not void a search", () => {
   const files = withSnapshot(destroy(directory("1/1 2/1 3/1"), 1, 1));
   files.files.get(LOG).fill(0xab, -20);
   expect(endOf(files)).toBe("3/1");
+});
+
+test.each([1, 7, 140])("keeps the entries between two bad sectors, in batches of %i", (size) => {
+  const rig = new SnapshotRig({ limits: { reserveBytes: 0, preallocateBytes: 512 } });
+  rig.open();
+  for (let count = 0; count < 140; count += size) rig.append(size);
+  rig.close();
+  const intact = CopiedFiles.of(rig.disk);
+  const { bytes, info } = snapshotOf(foldOf(30));
+  intact.files.set(snapshotName(info), bytes);
+  const ends = Array.from({ length: 140 }, (_, at) => entryAt(at + 1).record).map(
+    (record) => intact.readable(LOG).indexOf(record) + record.length,
+  );
+  for (let start = 4096; start < ends.at(-1); start += 512) {
+    for (const filler of [0, 0xab]) {
+      const files = intact.clone();
+      for (const offset of [512, start]) files.files.get(LOG).fill(filler, offset, offset + 512);
+      const { state, warnings } = salvageNow([files]);
+      expect(state.appliedIndex).toBeGreaterThanOrEqual(ends.filter((end) => end <= start).length);
+      expect(state.stateHash).toBe(foldOf(state.appliedIndex).stateHash);
+      expect(warnings).toEqual([expect.stringContaining("search")]);
+    }
+  }
+});
+
+/** Stores a log as the value of entry 2 of 3, and destroys the start of that entry. */
+function hideInValue(inner) {
+  const bytes = inner.files.get(LOG);
+  const files = directory("1/1 2/1 3/1", { values: { 2: { kind: "bytes", bytes } } });
+  const start = files.readable(LOG).indexOf("BALSALOG", 1);
+  files.files.get(LOG).fill(0, start - 100, start + 120);
+  return files;
+}
+
+test("a log inside a value that fits the gap is rejected, because it does not end in damage", () => {
+  expect(endOf(hideInValue(directory("1/1 2/1", { values: { 2: text("forged") } })))).toBe("1/1");
+});
+
+test("a log inside a value that ends in damage is rejected, because it overlaps the log", () => {
+  const inner = directory("1/1 2/1 3/1 4/1 5/1", { values: { 2: text("forged") } });
+  expect(endOf(hideInValue(damage(inner, 5, 1)))).toBe("1/1");
+});
+
+test("reports damage that only a later batch proves to be durable", () => {
+  const [early, last] = [2, 3].map((index) => {
+    const files = damage(directory("1/1 2/1 3/1"), index, 1);
+    files.files.set("hard-state.balsa", directory("1/1").files.get("hard-state.balsa"));
+    return salvageNow([files]);
+  });
+  expect(early).toMatchObject({ damage: { length: 1 }, lostEntries: 2 });
+  expect(last).toMatchObject({ damage: [], lostEntries: 0 });
+});
+
+test("reports a directory that is marked as rolled back, and uses its entries", () => {
+  const files = directory("1/1 2/1");
+  files.files.set("rolled-back.balsa", new Uint8Array());
+  expect(salvageNow([files]).damage).toMatchObject([{ file: "/data/rolled-back.balsa" }]);
+  expect(endOf(files, directory("1/1"))).toBe("2/1");
+});
+
+test("refuses a snapshot of another cluster whose identity is lost", () => {
+  const other = withSnapshot(directory("1/1"));
+  other.files.delete("identity.balsa");
+  expect(() => endOf(directory("1/1", { clusterId: "d" }), other)).toThrow("different clusters");
+});
+
+test("refuses two restores of one backup, whose identities are equal", () => {
+  const clusterId = provisionalId("c".repeat(32));
+  const restores = ["1", "2"].map((digit) => {
+    const finish = {
+      op: "finishRestore",
+      revision: 1,
+      clusterId: finalId(clusterId, digit.repeat(16)),
+    };
+    return directory("1/1!", { clusterId, values: { 1: finish } });
+  });
+  expect(() => endOf(...restores)).toThrow("different clusters");
 });
