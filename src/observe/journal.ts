@@ -8,6 +8,7 @@ import type { Clock } from "../actors/runtime/clock";
 import type { Logger } from "../actors/runtime/logger";
 import { concatBytes } from "../base/bytes";
 import { STALL_SAMPLE_MS } from "../model/conditions";
+import { describeWithAdvice } from "../store/directory/data-files";
 import type { File, FileSystem } from "../store/ports";
 import {
   encodeTransition,
@@ -231,7 +232,7 @@ export class Journal {
       if (this.#isDisabled) return;
       this.#isDisabled = true;
       const message = "the transition journal is disabled until the next restart";
-      this.#options.logger("warn", message, { why: String(error) });
+      this.#options.logger("warn", message, { why: describeWithAdvice(error) });
     }
   }
 }

@@ -1,4 +1,4 @@
-/** Loads the newest intact snapshot of all directories, and verifies the checksums of the others. */
+/** Loads the newest intact snapshot of all directories, and verifies the others. */
 import { isZero } from "../../codec/byte-reader";
 import type { ClusterId } from "../../model/types";
 import { KvProjection } from "../kv/kv-projection";

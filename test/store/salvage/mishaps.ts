@@ -1,4 +1,4 @@
-/** What disks and operators do to the directory of a stopped node, and what a start then decides. */
+/** What disks and operators do to the directory of a stopped node, and what a start decides. */
 import { encodeEntry } from "../../../src/codec/entries";
 import { FatalError } from "../../../src/model/errors";
 import { HardStateFile, readHardState } from "../../../src/store/directory/hard-state";

@@ -235,7 +235,7 @@ function hideInValue(inner) {
   return files;
 }
 
-test("a log inside a value that fits the gap is rejected, because it does not end in damage", () => {
+test("a log inside a value that fits the gap is rejected unless it ends in damage", () => {
   expect(endOf(hideInValue(directory("1/1 2/1", { values: { 2: text("forged") } })))).toBe("1/1");
 });
 
