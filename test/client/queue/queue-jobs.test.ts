@@ -203,7 +203,7 @@ describe("get, reschedule and cancel", () => {
         queue.cancel(7),
         queue.reschedule("a"),
         queue.reschedule("a", {}),
-        queue.reschedule("a", { delayMs: -1 }),
+        queue.reschedule("a", { delayMs: Number.NaN }),
       ];
       for (const error of await Promise.all(calls.map(failureOf))) {
         expect(error).toMatchObject({ code: "invalid_request" });
