@@ -1,5 +1,30 @@
-/** What a dead letter records about the last failure of its job. */
+/** The error that makes a job a dead letter, and what a dead letter records about its failure. */
 import { isError, messageOf } from "../model/events";
+
+/** Marks the error, because a program can load two copies of the class, or rename a subclass. */
+const UNRECOVERABLE = Symbol.for("balsa.unrecoverable");
+
+/**
+ * When a handler throws this error or a subclass, its job becomes a dead letter without further
+ * attempts.
+ *
+ * @example
+ * const worker = await client.queue<{ to?: string }>("mail").work((job) => {
+ *   if (!job.value.to) throw new UnrecoverableError("the mail has no recipient");
+ * });
+ * await worker.close();
+ */
+export class UnrecoverableError extends Error {
+  constructor(message?: string, options?: { readonly cause?: unknown }) {
+    super(message, options);
+    Object.defineProperty(this, UNRECOVERABLE, { value: true });
+  }
+}
+// As with the built-in errors, the name is inherited, so it is also the start of the stack trace.
+UnrecoverableError.prototype.name = "UnrecoverableError";
+
+export const isUnrecoverable = (thrown: unknown): boolean =>
+  fieldOf(thrown, UNRECOVERABLE) === true;
 
 /** One error. Its texts are shortened to fit. */
 export interface ErrorSummary {
@@ -105,7 +130,7 @@ function causesOf(thrown: unknown, count: number): unknown[] {
 }
 
 /** A getter that throws must not keep the job from becoming a dead letter. */
-function fieldOf(thrown: unknown, name: string): unknown {
+function fieldOf(thrown: unknown, name: PropertyKey): unknown {
   try {
     return typeof thrown === "object" ? Object(thrown)[name] : undefined;
   } catch {

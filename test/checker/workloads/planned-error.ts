@@ -1,2 +1,3 @@
 /** A handler's failure. Dead letters store the stack, so a real one would change the trace. */
-export const plannedError = () => Object.assign(new Error("planned"), { stack: "at handler" });
+export const plannedError = (ErrorClass: new (message: string) => Error = Error) =>
+  Object.assign(new ErrorClass("planned"), { stack: "at handler" });

@@ -36,7 +36,7 @@ test("the examples and Keyv's test suite pass under vitest", async () => {
 
 test("the kit works under node:test, with require", async () => {
   const report = await run(app, "node", "--test-reporter=tap", "on-node-test.cjs");
-  expect(report).toContain("# pass 2\n");
+  expect(report).toContain("# pass 3\n");
 });
 
 test.each(["node", "jsdom"])("the kit works under jest's fake timers, in %s", async (name) => {
