@@ -22,10 +22,15 @@ async function run(code: string, scope: Record<string, unknown>): Promise<unknow
   return logged;
 }
 
-const pages = ["docs/applications/testing-applications.md"];
-for (const code of pages.flatMap(examplesOf).filter((code) => code.includes("startBalsa"))) {
-  // These examples declare tests.
-  await run(code, { expect, startBalsa, test });
+for (const [at, code] of examplesOf("docs/applications/testing-applications.md").entries()) {
+  const declaresTests = code.includes('from "vitest"');
+  if (declaresTests) await run(code, { expect, startBalsa, test });
+  else {
+    test(`example ${at + 1} of the test kit's page passes`, async () => {
+      await using balsa = await startBalsa();
+      await run(code, { balsa, expect, startBalsa });
+    });
+  }
 }
 
 test("the embedding example serves until SIGTERM, and keeps its data", async () => {
