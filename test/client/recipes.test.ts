@@ -40,14 +40,20 @@ function run(name: string, { wanted = "undefined", ...given }: Record<string, un
 
 test("the service discovery recipe finds running services", async () => {
   const registration = (await run("register", { wanted: "registration" }).ended).defined;
-  const { logged: found } = run("discover");
+  const found: unknown[][] = [];
+  // The recipe never returns, so give it a map that the test can read.
+  const addresses = new Map();
+  run("discover", {
+    Map: new Proxy(Map, { construct: () => addresses }),
+    console: { log: () => found.push([...addresses.values()]) },
+  });
   await until(() => found.length === 1);
   await client.set("services/web/2", "10.0.0.6:80");
   await until(() => found.length === 2);
   await registration.end();
   await until(() => found.length === 3);
   const [one, two] = ["10.0.0.5:80", "10.0.0.6:80"];
-  expect(found).toEqual([[[one]], [[one, two]], [[two]]]);
+  expect(found).toEqual([[one], [one, two], [two]]);
 });
 
 test("the election and lock recipes run one scheduler and one backup at a time", async () => {

@@ -44,3 +44,10 @@ export function codeBlockOf(path: string, language: string): string {
   if (block === undefined) throw new Error(`${path} has no ${language} block`);
   return block;
 }
+
+/** The code after the comment `// example: NAME` on a page. Throws if there is none. */
+export function exampleOf(path: string, name: string): string {
+  const code = readPage(path).split(`// example: ${name}\n`)[1]?.split("```")[0];
+  if (code === undefined) throw new Error(`${path} has no example "${name}"`);
+  return code;
+}

@@ -43,8 +43,8 @@ async function startProcess(schedule = MINUTELY, { clock = now, isFailing = () =
 
 test("the manual links to the code that these tests run, and its usage works", async () => {
   await begin();
-  const page = readPage("docs/applications/queues.md");
-  expect(page).toContain("(../../examples/reports/schedules.ts)");
+  const page = readPage("docs/applications/queues/schedules.md");
+  expect(page).toContain("(../../../examples/reports/schedules.ts)");
 
   const [, usage] = /\/\/ example: schedule\nimport .*?\n(.*?)```/s.exec(page);
   const sent = [];

@@ -25,9 +25,13 @@ const LIBRARIES = [
 
 /** What examples use without defining it: an earlier example's object, or the reader's function. */
 const CONTEXT = `
+declare const balsa: import("balsa/testing").TestBalsa;
 declare const client: import("@balsa/client").Client;
 declare const createClient: typeof import("@balsa/client").createClient;
+declare const expect: typeof import("vitest").expect;
 declare const sim: import("balsa/simulation").Simulation;
+declare const startBalsa: typeof import("balsa/testing").startBalsa;
+declare function deliver(event: object, signal: AbortSignal): Promise<void>;
 declare function makeReport(signal: AbortSignal): Promise<string>;
 declare function runJobs(token: number, signal: AbortSignal): Promise<void>;
 declare function sendMail(to: string, options: { signal: AbortSignal }): Promise<void>;
@@ -54,7 +58,7 @@ test("every TypeScript example of the manual and the README compiles", async () 
   expect(examples.length).toBeGreaterThan(40);
   for (const { code, file } of examples) write(file, code);
   write(
-    "docs/applications/queues.md/schedules.ts",
+    "docs/applications/queues/schedules.md/schedules.ts",
     readPage("examples/reports/schedules.ts").replace('"balsa"', '"@balsa/client"'),
   );
   write("context.d.ts", CONTEXT);
