@@ -38,7 +38,8 @@ export class BalsaStore extends Store {
       throw new TypeError('BalsaStore has no option "ttl"; use ttlMs, in milliseconds');
     }
     if (!Number.isFinite(ttlMs) || ttlMs <= 0) {
-      throw new TypeError(`ttlMs must be a positive number of milliseconds, not ${ttlMs}`);
+      const given = typeof ttlMs === "string" ? `the string "${ttlMs}"` : ttlMs;
+      throw new TypeError(`ttlMs must be a positive number of milliseconds, not ${given}`);
     }
     const { client, prefix } = connect(options, "sessions/");
     this.client = client;
@@ -127,9 +128,13 @@ export class BalsaStore extends Store {
     return session;
   }
 
-  /** @internal Returns undefined if the cookie has expired. */
+  /** @internal Returns undefined if the cookie has expired. Throws if its expiry is invalid. */
   private ttlMsOf(session: SessionData): number | undefined {
-    return toTtlMs(Math.max(0, remainingMsOf(session) ?? this.ttlMs));
+    const remainingMs = remainingMsOf(session);
+    if (remainingMs === null && session.cookie?.expires) {
+      throw new TypeError("the cookie's expiry time is invalid; check its maxAge and expires");
+    }
+    return toTtlMs(Math.max(0, remainingMs ?? this.ttlMs));
   }
 }
 
