@@ -119,6 +119,9 @@ export class History {
   /**
    * If the entry before the extent is damaged but committed, any node's committed entry at that
    * index is the same. It is committed if its own log says so, or if the entry after it is.
+   *
+   *     a:  6/1  ---  8/2  9/2      both logs are committed up to 9,
+   *     b:  6/1  7/1  ---  9/2      so the entry before a's 8/2 is b's 7/1
    */
   #inferPreviousTerm({ firstIndex, fragment, term }: Extent): number | null {
     const index = firstIndex - 1;

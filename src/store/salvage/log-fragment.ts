@@ -38,7 +38,7 @@ export interface Extent {
 export const lastIndexOf = ({ firstIndex, offsets }: Extent): number =>
   firstIndex + offsets.length - 1;
 
-export class LogFragments {
+export class FragmentBuilder {
   readonly #fragments: LogFragment[] = [];
 
   get extents(): readonly Extent[] {

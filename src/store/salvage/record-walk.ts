@@ -6,7 +6,13 @@
  *     result:   batch 7: 20, (21), 22      batch 8: 23      batch 9: 24      stops
  *
  * Entry 21 is known only by its position, and batch 8 only by its predecessor. The walk stops at a
- * record whose end is unknown, or at an intact one that is out of order.
+ * record whose end is unknown, or at an intact one that is out of order. There are two kinds:
+ *
+ *                                     ProvenWalk                SearchWalk
+ *     starts at                       the first batch           any bytes that look like a record
+ *     passes a damaged header         always                    if a record follows it
+ *     passes a damaged entry          if its end is provable    if both its lengths are intact
+ *     passes one of unknown kind      yes                       no
  */
 import type { ByteReader } from "../../codec/byte-reader";
 import type { Term } from "../../model/types";
@@ -65,8 +71,8 @@ abstract class RecordWalk {
   /** Returns false if it has stopped before `end`. */
   advanceTo(end: number): boolean {
     while (this.offset < end) {
-      const hasAdvanced = this.isIntact() ? this.#takeRecord() : this.#skipRecord();
-      if (!hasAdvanced) return false;
+      const canContinue = this.isIntact() ? this.#takeRecord() : this.#skipRecord();
+      if (!canContinue) return false;
     }
     return true;
   }
@@ -96,7 +102,12 @@ abstract class RecordWalk {
     return !lacksEntries && (this.nextNumber === null || number === this.nextNumber);
   }
 
-  protected beginBatch(number: number | null, header: BatchHeader | null): void {
+  /** Continues at an unknown position in the log, until an entry or a header shows it. */
+  protected beginUnknownBatch(): void {
+    this.#beginBatch(null, null);
+  }
+
+  #beginBatch(number: number | null, header: BatchHeader | null): void {
     this.batches.push({ number, header, entries: [] });
     this.nextNumber = number === null ? null : number + 1;
   }
@@ -119,7 +130,7 @@ abstract class RecordWalk {
 
   #takeHeader(header: BatchHeader): boolean {
     if (!this.continuesWith(header)) return false;
-    this.beginBatch(header.number, header);
+    this.#beginBatch(header.number, header);
     return true;
   }
 
@@ -142,13 +153,13 @@ abstract class RecordWalk {
     this.offset = end;
     this.isAfterDamage = true;
     if (openBatch === null) {
-      this.beginBatch(this.nextNumber, null);
+      this.#beginBatch(this.nextNumber, null);
       return true;
     }
     const index = nextIndexOf(openBatch);
     const mayBeHeader = openBatch.header === null && end - offset === BATCH_HEADER_BYTES;
     if (index === null || mayBeHeader) {
-      this.beginBatch(null, null);
+      this.beginUnknownBatch();
       return this.passesUnknownRecords;
     }
     openBatch.entries.push({ index, term: null, checksum: 0, offset, end });
@@ -191,7 +202,7 @@ export class SearchWalk extends RecordWalk {
 
   constructor(reader: ByteReader, offset: number) {
     super(reader, offset, null);
-    this.beginBatch(null, null);
+    this.beginUnknownBatch();
   }
 
   protected isIntact(): boolean {

@@ -2,6 +2,7 @@
 import { expect, test } from "bun:test";
 import { textToKey } from "../../../src/model/key";
 import { Survivor } from "../../../src/store/directory/survivor";
+import { findSnapshots } from "../../../src/store/snapshots/snapshot-file";
 import { seededRandom } from "../../support/seeded-random";
 import { salvageNow } from "./copied-files";
 import { damageFile } from "./disk-damage";
@@ -61,14 +62,29 @@ function readSurvivor(directory) {
 const fingerprint = (directories) =>
   directories.flatMap(({ files }) => [...files].map(([name, bytes]) => [name, Bun.hash(bytes)]));
 
+/** Destroys a sector before the newest snapshot's last entry, and two after it in the same file. */
+function damageAroundSnapshot(history, directory) {
+  const last = history.committed[findSnapshots(directory)[0]?.lastIndex]?.bytes;
+  const name = last && directory.named("log").find((one) => directory.readable(one).includes(last));
+  if (!name) return damageFile(directory, random);
+  const bytes = directory.files.get(name);
+  const middle = directory.readable(name).indexOf(last);
+  const after = () => middle + below(bytes.length - middle);
+  const starts = [below(middle), after(), after()].map((offset) => offset - (offset % 512));
+  for (const start of starts) bytes.fill(pick([0, below(256)]), start, start + 512);
+  return `sectors at ${starts} of ${directory.describe(name)}`;
+}
+
 function runCase(history, historySeed) {
   const directories = history.directories.map((directory) => directory.clone());
   const first = below(directories.length);
   const rotated = [...directories.slice(first), ...directories.slice(0, first)];
   const victims = rotated.slice(0, pick([1, 2, Infinity, Infinity]));
-  const done = victims.flatMap((one) =>
-    Array.from({ length: 1 + below(3) }, () => damageFile(one, random)),
-  );
+  const damageSome = (one) => Array.from({ length: 1 + below(3) }, () => damageFile(one, random));
+  const done =
+    below(4) === 0
+      ? rotated.map((one) => damageAroundSnapshot(history, one))
+      : victims.flatMap(damageSome);
   const label = `history ${historySeed}: ${done.join(", ")}`;
   const before = fingerprint(directories);
   const result = salvageNow(directories);

@@ -5,7 +5,11 @@ import { encodeEntry } from "../../../src/codec/entries";
 import { finalId, provisionalId } from "../../../src/model/cluster-id";
 import { encodePreamble } from "../../../src/store/directory/data-files";
 import { KvProjection } from "../../../src/store/kv/kv-projection";
-import { BATCH_HEADER_BYTES, encodeBatch } from "../../../src/store/log/segment-format";
+import {
+  BATCH_HEADER_BYTES,
+  encodeBatch,
+  FIRST_BATCH_OFFSET,
+} from "../../../src/store/log/segment-format";
 import { scanBatches } from "../../../src/store/salvage/segment-scan";
 import { snapshotName } from "../../../src/store/snapshots/snapshot-file";
 import { setCommand, text } from "../kv/applied-log";
@@ -278,4 +282,30 @@ test("refuses two restores of one backup, whose identities are equal", () => {
     return directory("1/1!", { clusterId, values: { 1: finish } });
   });
   expect(() => endOf(...restores)).toThrow("different clusters");
+});
+
+test("entries after a missing segment do not follow those that it has replaced", () => {
+  const limits = { reserveBytes: 0, preallocateBytes: 64, segmentBytesMax: 64 };
+  const files = directory("1/1 2/1 2/2 3/2", { limits });
+  files.files.delete(files.named("log-")[2]);
+  expect(endOf(files)).toBe("2/1");
+});
+
+const eraseBatches = (files, name) => files.files.get(name).fill(0, FIRST_BATCH_OFFSET);
+
+test.each([
+  ["no snapshot or log file has entry 2", (files, names) => files.files.delete(names[1])],
+  ["the end of the log is missing", (files, names) => files.files.delete(names[2])],
+  ["the next segment does not continue", (files, names) => eraseBatches(files, names[1])],
+])("reports a loss that leaves no bad record: %s", (problem, lose) => {
+  const limits = { reserveBytes: 0, preallocateBytes: 64, segmentBytesMax: 64 };
+  const files = directory("1/1 2/1 3/1", { limits });
+  lose(files, files.named("log-"));
+  expect(salvageNow([files]).damage).toMatchObject([{ problem: expect.stringContaining(problem) }]);
+});
+
+test("ignores a search that contradicts the node's own entries", () => {
+  const files = destroy(directory("1/1 2/1! 3/1"), 3, 1);
+  files.files.get(LOG).set(entry(2, 1, text("forged")).record, 440);
+  expect(endOf(files)).toBe("2/1");
 });

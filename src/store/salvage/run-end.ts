@@ -1,0 +1,42 @@
+/**
+ * Decides whether damage has stopped a search's walk. If not, it was reading a log inside a value.
+ *
+ *     what follows its last intact record       stopped by damage?
+ *     [ent|xxxxxxxx    a damaged record         yes
+ *     |xxxxxxxx        a lost sector            yes
+ *     [ent             the end of the file      yes
+ *     000000|0000      unused space             no, because the zeros begin within a sector
+ *     ..[entry]        an unrelated record      no, because the real log continues there
+ *
+ * `|` is the boundary of a sector. A disk loses only whole sectors.
+ */
+import { type ByteReader, isZero } from "../../codec/byte-reader";
+import { RECORD_HEADER_BYTES } from "../../codec/byte-writer";
+import { findRecordStart } from "../log/record-bounds";
+import { BATCH_HEADER_BYTES } from "../log/segment-format";
+import type { SearchWalk } from "./record-walk";
+
+const SECTOR_BYTES = 512;
+const LENGTH_BYTES = 4;
+/** `findRecordStart` recognizes a record by its first bytes, up to here. */
+const RECOGNIZED_BYTES = RECORD_HEADER_BYTES + 4;
+
+export function endsInDamage(walk: SearchWalk, reader: ByteReader): boolean {
+  const { isAfterDamage, lastFlaw, offset } = walk;
+  const isFileCut = offset + BATCH_HEADER_BYTES > reader.bytes.length;
+  if (isAfterDamage || isFileCut) return true;
+  const nextRecord = findRecordStart(reader, offset, offset + SECTOR_BYTES - RECORD_HEADER_BYTES);
+  if (nextRecord !== null) return nextRecord === offset && !lastFlaw?.isMisplaced;
+  return isAtLostSector(reader, offset);
+}
+
+/** Whether a destroyed sector can explain that no record is recognizable at `offset`. */
+function isAtLostSector(reader: ByteReader, offset: number): boolean {
+  const sectorStart = offset - (offset % SECTOR_BYTES);
+  // This sector may be lost if it begins here, or within zeros that end the previous record.
+  if (isZero(reader.bytes.subarray(sectorStart, offset), 0)) return true;
+  // Otherwise, the next sector must have cut the record short, and any surviving length is not 0.
+  const survivingBytes = sectorStart + SECTOR_BYTES - offset;
+  if (survivingBytes < LENGTH_BYTES) return true;
+  return survivingBytes < RECOGNIZED_BYTES && reader.view.getUint32(offset) > 0;
+}
