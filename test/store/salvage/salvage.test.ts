@@ -309,3 +309,11 @@ test("ignores a search that contradicts the node's own entries", () => {
   files.files.get(LOG).set(entry(2, 1, text("forged")).record, 440);
   expect(endOf(files)).toBe("2/1");
 });
+
+test("points to files that were set aside, but only if entries are lost", () => {
+  const files = directory("1/1 2/1");
+  files.files.set(`original-${LOG}`, files.files.get(LOG).slice());
+  expect(salvageNow([files]).warnings).toEqual([]);
+  const { warnings } = salvageNow([damage(files, 2, 1)]);
+  expect(warnings).toEqual([expect.stringContaining("/data/original-*")]);
+});
