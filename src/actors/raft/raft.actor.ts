@@ -3,6 +3,7 @@
  * order. If a step throws, its effects are discarded and the node stops.
  */
 import { type Actor, createActor } from "xstate";
+import { messageOf } from "../../base/thrown";
 import { configurationOf, isConfigurationPending, updated } from "../../machines/raft/context";
 import { FastPath, isIn } from "../../machines/raft/fast-path";
 import type { raftMachine } from "../../machines/raft/raft.machine";
@@ -222,7 +223,7 @@ export class RaftActor {
       this.#options.onFailure(error);
       return;
     }
-    const message = error instanceof Error ? error.message : String(error);
+    const message = messageOf(error);
     this.#options.onFailure(
       new FatalError("machine_failed", `the Raft machine failed: ${message}`, {
         nextStep: "keep the data directory and report this; the other nodes keep running",

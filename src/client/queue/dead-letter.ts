@@ -1,5 +1,5 @@
 /** The error that makes a job a dead letter, and what a dead letter records about its failure. */
-import { isError, messageOf } from "../model/events";
+import { isError, messageOf } from "../../base/thrown";
 
 /** Marks the error, because a program can load two copies of the class, or rename a subclass. */
 const UNRECOVERABLE = Symbol.for("balsa.unrecoverable");

@@ -5,6 +5,7 @@
 import type { Transform } from "node:stream";
 import { createGunzip, createInflate, createZstdDecompress } from "node:zlib";
 import { escapeControls } from "../../base/control-characters";
+import { messageOf } from "../../base/thrown";
 import { type ScratchFile, type SourceFile, writeScratchFile } from "../scratch-file";
 import { CHUNK_BYTES, decompress, type Member } from "./members";
 
@@ -139,7 +140,7 @@ async function unpackLayer(
     await file[Symbol.asyncDispose]();
     return copy;
   } catch (error) {
-    throw new Error(`${name}: ${error instanceof Error ? error.message : error}`, { cause: error });
+    throw new Error(`${name}: ${messageOf(error)}`, { cause: error });
   }
 }
 

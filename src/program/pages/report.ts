@@ -1,6 +1,7 @@
 /** The parts of `balsa report` that need the node's code: its file formats and its statecharts. */
 import { closeSync, constants, openSync, readdirSync } from "node:fs";
 import { join } from "node:path";
+import { messageOf } from "../../base/thrown";
 import type { ChartAnswer, Transition } from "../../client/index";
 import { charts } from "../../machines/chart/charts";
 import { defineChart } from "../../machines/chart/definition";
@@ -19,9 +20,6 @@ import type { DirectoryReading } from "../../ui/report/collect/collect";
 import { renderDocument } from "../../ui/report/document";
 import type { PageContent } from "../../ui/report/page-content";
 import { layoutWorkerFile, reportFiles } from "./static-files";
-
-const messageOf = (error: unknown): string =>
-  error instanceof Error ? error.message : String(error);
 
 /** Reads no more than a segment can hold, and does not wait for the writer of a pipe. */
 function readSmallFile(path: string): Uint8Array {

@@ -1,4 +1,6 @@
 /** Reads a data directory on a failing disk, and collects the damage that its readers find. */
+
+import { messageOf } from "../../base/thrown";
 import { FatalError } from "../../model/errors";
 import { DanglingLinkError, isDiskError } from "../directory/data-files";
 import { type ReadableFile, type ReadableFiles, SnapshotDamagedError } from "../ports";
@@ -87,7 +89,7 @@ export class DamagedDirectory implements ReadableFiles {
       try {
         bytes.set(file.read(offset, length), offset - start);
       } catch (error) {
-        const cause = error instanceof Error ? error.message : error;
+        const cause = messageOf(error);
         this.report(name, `unreadable at byte ${offset} (${cause})`);
       }
       offset += length;

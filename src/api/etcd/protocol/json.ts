@@ -7,6 +7,7 @@ import { assert } from "../../../base/assert";
 import { fromAnyBase64, toBase64 } from "../../../base/bytes";
 import { describeJsonError } from "../../../base/json/errors";
 import { isSequence } from "../../../base/sequence";
+import { messageOf } from "../../../base/thrown";
 import { MalformedMessage, messageFields, UNRECOGNIZED } from "../../grpc/schema";
 import type { Draft, Message, MessageName } from "./messages";
 import { ENUMS, MESSAGES } from "./tables";
@@ -210,6 +211,6 @@ export function fromJson<N extends MessageName>(name: N, text: string): Message<
     if (error instanceof MalformedMessage) throw error;
     const syntax = error instanceof SyntaxError ? describeJsonError(text) : null;
     if (syntax !== null) throw new MalformedMessage(`the body is not JSON: ${syntax}`);
-    throw new MalformedMessage(error instanceof Error ? error.message : String(error));
+    throw new MalformedMessage(messageOf(error));
   }
 }

@@ -1,4 +1,6 @@
 /** The production client on simulated machines: single requests, and programs that take a lock. */
+
+import { messageOf } from "../../../base/thrown";
 import { type Client, ClientError } from "../../../client/index";
 import {
   type ClientHost,
@@ -137,7 +139,7 @@ export class Clients {
 class StaleTokenError extends Error {}
 
 function describeFailure(error: unknown): string {
-  if (!(error instanceof ClientError)) return error instanceof Error ? error.message : `${error}`;
+  if (!(error instanceof ClientError)) return messageOf(error);
   if (error.facts.outcome === "unknown") return "no confirmation, so it may or may not take effect";
   return `failed (${error.code.replaceAll("_", " ")})`;
 }

@@ -1,5 +1,6 @@
 /** A simulated cluster with its clients, its safety checks, and the actions that change it. */
 import { defaultLimits } from "../../../actors/limits";
+import { messageOf } from "../../../base/thrown";
 import type { RaftContext } from "../../../machines/raft/types";
 import { SimulatedCluster, tinyStore } from "../../../simulation/cluster/cluster";
 import { Simulation } from "../../../simulation/cluster/simulation";
@@ -235,7 +236,7 @@ export class World {
 
   #onEnded({ id }: SimulatedNode, end: ProcessEnd): void {
     if (end.kind !== "stopped") return;
-    const reason = end.reason instanceof Error ? end.reason.message : String(end.reason);
+    const reason = messageOf(end.reason);
     this.steps.add(explained(`Node ${id} stops itself: ${reason}.`, null, "unsafe"));
   }
 }
