@@ -1,7 +1,15 @@
 /**
- * Bounds the requests that a client has in flight. The other attempts wait here, in one FIFO lane
- * for each kind of call, so that a flood of one kind does not hold up the others. An attempt gets
- * its endpoint and its timeout when it leaves, so waiting never looks like a failure of a node.
+ * Applies backpressure: it bounds the requests that a client has in flight, and queues the rest.
+ *
+ * 1. `add` puts an attempt in a lane. Each kind of call, such as writes, stale reads or renewals,
+ *    has its own FIFO lane, so that a flood of one kind does not delay the others.
+ * 2. `flush` runs once the program has made its concurrent calls. While there is capacity, it calls
+ *    `sendNext` of `Batches`, which builds a request with `peek`, `take` and `track`.
+ * 3. Any remaining attempts wait. The end of a request causes the next flush.
+ * 4. A waiting attempt is dropped when it is aborted, or when a periodic sweep finds it expired.
+ *
+ * An attempt gets its endpoint and its timeout only when it leaves the queue, so waiting never
+ * looks like a failure of a node.
  */
 import { type AttemptResult, afterRunning, type PlannedAttempt } from "../http/attempts";
 import type { Call, Deadline } from "../http/call";
@@ -32,16 +40,22 @@ export interface QueuedAttempt {
   readonly attempt: UnplannedAttempt;
   /** The result is null if the call was aborted or ran out of time before it was sent. */
   readonly settle: (result: AttemptResult | null) => void;
+  /** Whether it may share a request with other attempts. */
   readonly mayShare: boolean;
+  /** Whether it was sent or dropped. */
   hasLeft: boolean;
   /** Removes its abort listener. It is null unless the attempt has had to wait. */
   stopWaiting: (() => void) | null;
 }
 
+/** Whether the attempt has stayed in the queue after a flush, for lack of capacity. */
+export const hasWaited = (queued: QueuedAttempt): boolean => queued.stopWaiting !== null;
+
 export class Lane {
   /** Those before `head` have left, and so have any others with `hasLeft`. */
   items: QueuedAttempt[] = [];
   head = 0;
+  /** How many of its requests are in flight. */
   requests = 0;
 
   constructor(
@@ -59,9 +73,9 @@ export class AttemptQueue {
   /** The attempts that were added since the last flush. */
   private arrived: QueuedAttempt[] = [];
   private readonly requestsMax: number;
-  private requests = 0;
-  private calls = 0;
-  private waiting = 0;
+  private requestsInFlight = 0;
+  private callsInFlight = 0;
+  private waitingCount = 0;
   private isFlushScheduled = false;
   private sweep: { readonly atMs: number; readonly cancel: () => void } | null = null;
 
@@ -75,10 +89,10 @@ export class AttemptQueue {
 
   /** Whether a request can be sent in addition to the one that `sendNext` is building. */
   get hasSpareRequest(): boolean {
-    return this.requests + 1 < this.requestsMax;
+    return this.requestsInFlight + 1 < this.requestsMax;
   }
 
-  /** An attempt that may share a request waits for the others of this turn. */
+  /** Queues an attempt. One that cannot share a request is sent at once if nothing is ahead. */
   add(attempt: UnplannedAttempt, mayShare: boolean, settle: QueuedAttempt["settle"]): void {
     const kind = attempt.call.batched?.lane ?? attempt.call.lane ?? "other";
     const name = attempt.isRetry ? `${kind} retry` : kind;
@@ -102,7 +116,7 @@ export class AttemptQueue {
     for (let next = lane.items[lane.head]; next !== undefined; next = lane.items[++lane.head]) {
       if (next.hasLeft) continue;
       const { deadline } = next.attempt;
-      const isLate = next.stopWaiting !== null && this.isTooLate(deadline);
+      const isLate = hasWaited(next) && this.isTooLate(deadline);
       if (!isLate && !deadline.signal?.aborted) return next;
       this.drop(next);
     }
@@ -114,7 +128,9 @@ export class AttemptQueue {
   /** Removes the attempt that `peek` has returned. */
   take(lane: Lane, queued: QueuedAttempt): void {
     this.leave(queued);
-    if (2 * ++lane.head < lane.items.length) return;
+    lane.head++;
+    // The array is copied only once half of it has left, so the average cost is constant.
+    if (2 * lane.head < lane.items.length) return;
     lane.items = lane.items.slice(lane.head);
     lane.head = 0;
   }
@@ -122,21 +138,24 @@ export class AttemptQueue {
   /** Counts a request with `calls` calls as in flight. Returns a function to call at its end. */
   track(lane: Lane, calls: number): () => void {
     lane.requests++;
-    this.requests++;
-    this.calls += calls;
+    this.requestsInFlight++;
+    this.callsInFlight += calls;
     return () => {
       lane.requests--;
-      this.requests--;
-      this.calls -= calls;
+      this.requestsInFlight--;
+      this.callsInFlight -= calls;
       if (lane.requests === 0 && lane.size === 0) this.lanes.delete(lane.name);
-      if (this.waiting > 0) this.scheduleFlush();
+      if (this.waitingCount > 0) this.scheduleFlush();
     };
   }
 
   /** Every lane can have one request, and renewals do not wait for any other lane. */
   private hasCapacity({ isRenewal, requests }: Lane): boolean {
     if (isRenewal) return requests < this.requestsMax;
-    return requests === 0 || (this.requests < this.requestsMax && this.calls < CALLS_IN_FLIGHT_MAX);
+    return (
+      requests === 0 ||
+      (this.requestsInFlight < this.requestsMax && this.callsInFlight < CALLS_IN_FLIGHT_MAX)
+    );
   }
 
   /**
@@ -148,7 +167,7 @@ export class AttemptQueue {
     this.isFlushScheduled = true;
     const { defer } = this.runtime;
     const flush = () => this.flush();
-    if (this.requests > 0 && defer !== undefined) defer(flush);
+    if (this.requestsInFlight > 0 && defer !== undefined) defer(flush);
     else void Promise.resolve().then(flush);
   }
 
@@ -175,9 +194,9 @@ export class AttemptQueue {
       this.drop(queued);
       return;
     }
-    this.waiting++;
+    this.waitingCount++;
     queued.stopWaiting = onAbort(this.runtime, deadline.signal, () => this.drop(queued));
-    this.sweepBy(deadline.endsAtMs);
+    this.scheduleSweep(deadline.endsAtMs);
   }
 
   private isTooLate({ endsAtMs, startedAtMs }: Deadline): boolean {
@@ -194,13 +213,13 @@ export class AttemptQueue {
     queued.hasLeft = true;
     if (queued.stopWaiting === null) return;
     queued.stopWaiting();
-    if (--this.waiting > 0) return;
+    if (--this.waitingCount > 0) return;
     this.sweep?.cancel();
     this.sweep = null;
   }
 
-  /** One timer serves all waiting attempts. */
-  private sweepBy(dueAtMs: number): void {
+  /** Ensures that `dropExpired` runs by about `dueAtMs`. One timer serves all waiting attempts. */
+  private scheduleSweep(dueAtMs: number): void {
     if (this.sweep !== null && this.sweep.atMs <= dueAtMs + SWEEP_MS_MIN) return;
     this.sweep?.cancel();
     const nowMs = this.runtime.nowMs();
@@ -228,6 +247,6 @@ export class AttemptQueue {
       });
       lane.head = 0;
     }
-    if (this.waiting > 0) this.sweepBy(dueAtMs);
+    if (this.waitingCount > 0) this.scheduleSweep(dueAtMs);
   }
 }

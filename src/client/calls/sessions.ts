@@ -1,7 +1,17 @@
 /**
- * Chooses the idempotency key of each write. A client starts with random keys, which the cluster
- * retains for ten minutes each. Once it has written often enough, it opens a session in the
- * background and uses session keys (`model/session.ts`), which have a constant cost.
+ * Chooses the idempotency key of each write, by which the cluster recognizes a retry.
+ *
+ * A client starts with random keys, whose results the cluster retains for ten minutes each. After
+ * 16 writes, it opens a session in the background (`model/session.ts`). A session has numbered
+ * slots, and each carries one write at a time. The cluster retains only the last result of a slot,
+ * so the cost is constant. The key then consists of the session, the slot and a sequence number:
+ *
+ *     write A starts      slot 0, sequence 1
+ *     write B starts      slot 1, sequence 1, because slot 0 is in use
+ *     write A succeeds    slot 0 is free
+ *     write C starts      slot 0, sequence 2, whose result replaces that of A
+ *
+ * If no slot is free or the session has expired, a write uses a random key again.
  */
 import { SESSION_IDLE_MS_MIN } from "../../model/limits";
 import { formatSessionKey } from "../../model/session";
@@ -47,6 +57,7 @@ interface Session {
   readonly freeSlots: Slot[];
   /** Slots from this index on have never been used. */
   nextIndex: number;
+  /** How many slots are never used again; see `releaseAfterFailure`. */
   retiredCount: number;
   /** When a request was sent that the cluster counted as a use of the session. */
   usedAt: Instant;
@@ -134,13 +145,17 @@ export class Sessions {
   }
 
   /**
-   * Returns the error to throw. The caller may retry with the key in it, but the slot's next write
-   * would invalidate that key, so the slot is never used again. The exception is a final refusal,
-   * such as a failed condition, which is too common for that. It reports a new random key instead.
+   * Retires or frees the slot of a failed write, and returns the error to throw.
+   *
+   * The caller may retry with the key in the error. The slot's next write would invalidate that
+   * key, so the slot is retired. Final refusals, such as failed conditions, are too common for
+   * that. They free the slot, and their error gets a new random key.
    */
   private releaseAfterFailure(slot: Slot, error: unknown): unknown {
     const { session } = slot;
-    if (!isClientError(error) || error.facts.outcome !== "not_applied" || error.facts.retryable) {
+    const isFinalRefusal =
+      isClientError(error) && error.facts.outcome === "not_applied" && !error.facts.retryable;
+    if (!isFinalRefusal) {
       if (++session.retiredCount === session.slotCount) this.sessions.delete(session);
       return error;
     }
@@ -150,12 +165,14 @@ export class Sessions {
     return new BalsaError(error.code, { ...error.facts, idempotencyKey }) as ClientError;
   }
 
+  /** Counts a write with a random key, and opens a session once there have been enough. */
   private countRandomKey(): void {
-    // A request that ends early would never finish opening a session, or release its slots.
+    // An edge runtime can stop a request before it has opened a session or released its slots.
     if (this.calls.runtime.isRequestScoped) return;
     // The write may have begun before the newest session was opened.
     const newest = [...this.sessions].at(-1);
-    if (newest !== undefined && newest.nextIndex < newest.slotCount) return;
+    const hasUnusedSlots = newest !== undefined && newest.nextIndex < newest.slotCount;
+    if (hasUnusedSlots) return;
     if (++this.randomKeyWrites < this.tuning.writesBeforeOpening) return;
     // A failure is harmless, because random keys are just as safe.
     this.calls.supportOf().sessions.tryInBackground(() => this.open());

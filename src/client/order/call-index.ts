@@ -1,4 +1,14 @@
-/** Indexes the unfinished calls of a client by the keys and prefixes that they touch. */
+/**
+ * Finds the unfinished calls of a client that share a key with a new call.
+ *
+ * Each key and each prefix that is in use has a list of its calls, oldest first. Suppose that there
+ * are lists for the keys `a/1` and `b/1`, and for the prefixes `a/` and `b/x/`:
+ *
+ *     a call on     shares a key with the calls on
+ *     key a/1       key a/1, prefix a/
+ *     key a/2       prefix a/
+ *     prefix b/     key b/1, prefix b/x/
+ */
 
 /** A key, or all keys with a prefix, that a call reads or writes. */
 export interface Access {
@@ -21,25 +31,26 @@ export const prefixAccess = (key: string, isWrite = false): Access => ({
 interface Member {
   /** Calls are numbered in the order in which they were made. */
   readonly number: number;
+  /** Whether the call has finished. */
   readonly hasLeft: boolean;
 }
 
-/** Members that have left are removed in groups, so that a long line is not copied for each. */
+/** Members that have left are removed in groups, so that a long list is not copied for each. */
 const LEFT_MEMBERS_MAX = 256;
 
-/** Calls, sorted by number. */
-export class Line<Turn extends Member> {
+/** The calls on one key or prefix, sorted by number. */
+export class CallList<Turn extends Member> {
   /** May include some that have left. */
   turns: Turn[] = [];
   private leftCount = 0;
 
   constructor(private readonly onEmpty?: () => void) {}
 
-  /** Returns false if the turn is in the line already. */
+  /** Returns false if the turn is in the list already. */
   add(turn: Turn): boolean {
     const { turns } = this;
     const at = this.countBefore(turn);
-    // Most lines have one call, and `push` would reserve space for many.
+    // Most lists have one call, and `push` would reserve space for many.
     if (turns.length === 0) this.turns = [turn];
     else if (at === turns.length) turns.push(turn);
     else if (turns[at] === turn) return false;
@@ -51,8 +62,10 @@ export class Line<Turn extends Member> {
     return this.turns[this.countBefore(turn)] === turn;
   }
 
+  /** Records that one of its calls has finished. */
   onLeft(): void {
-    if (++this.leftCount < this.turns.length && this.leftCount < LEFT_MEMBERS_MAX) return;
+    this.leftCount++;
+    if (this.leftCount < this.turns.length && this.leftCount < LEFT_MEMBERS_MAX) return;
     const haveAllLeft = this.leftCount === this.turns.length;
     this.turns = haveAllLeft ? [] : this.turns.filter(({ hasLeft }) => !hasLeft);
     this.leftCount = 0;
@@ -80,77 +93,96 @@ export class Line<Turn extends Member> {
   }
 }
 
-/** The lines of all keys and prefixes that have calls. */
-export class Lines<Turn extends Member> {
-  private keys = new Map<string, Line<Turn>>();
-  private readonly prefixes = new Map<string, Line<Turn>>();
+/** Returns a result to end a search, or undefined to continue with the next list. */
+type Visit<Turn extends Member, Found> = (list: CallList<Turn>) => Found | undefined;
+
+/** The lists of all keys and prefixes that have calls. */
+export class CallIndex<Turn extends Member> {
+  private keys = new Map<string, CallList<Turn>>();
+  private readonly prefixes = new Map<string, CallList<Turn>>();
   private readonly prefixLengths = new Set<number>();
-  /** For each length of a searched prefix, groups all lines by that many characters. */
-  private readonly indexes = new Map<number, Map<string, Set<Line<Turn>>>>();
-  /** The indexes are dropped once updating them has cost as much as building them again. */
-  private indexUpdatesLeft = 0;
+  /**
+   * Finds the lists under a prefix without a scan. The first search for a prefix of length 2 groups
+   * all lists by their first 2 characters, and later searches of that length reuse the grouping.
+   */
+  private readonly groupings = new Map<number, Map<string, Set<CallList<Turn>>>>();
+  /** The groupings are dropped once updating them has cost as much as building them again. */
+  private groupingUpdatesLeft = 0;
 
   get isEmpty(): boolean {
     return this.keys.size === 0 && this.prefixes.size === 0;
   }
 
-  of({ isPrefix, key }: Access): Line<Turn> {
-    const lines = isPrefix ? this.prefixes : this.keys;
-    const known = lines.get(key);
+  /** Returns the list of exactly this key or prefix, and creates it if necessary. */
+  of({ isPrefix, key }: Access): CallList<Turn> {
+    const lists = isPrefix ? this.prefixes : this.keys;
+    const known = lists.get(key);
     if (known !== undefined) return known;
-    const line = new Line<Turn>(() => this.remove(lines, key));
-    lines.set(key, line);
+    const list = new CallList<Turn>(() => this.remove(lists, key));
+    lists.set(key, list);
     if (isPrefix) this.prefixLengths.add(key.length);
-    if (this.indexes.size === 0) return line;
-    for (const [length, index] of this.indexes) addTo(index, key.slice(0, length), line);
-    if (--this.indexUpdatesLeft < 0) this.indexes.clear();
-    return line;
+    if (this.groupings.size === 0) return list;
+    for (const [length, grouping] of this.groupings) addTo(grouping, key.slice(0, length), list);
+    if (--this.groupingUpdatesLeft < 0) this.groupings.clear();
+    return list;
   }
 
-  /** Visits the lines that share a key with `access`, until `visit` returns a result. */
-  find<Found>(
-    { isPrefix, key }: Access,
-    visit: (line: Line<Turn>) => Found | undefined,
-  ): Found | undefined {
-    const own = isPrefix || this.keys.size === 0 ? undefined : this.keys.get(key);
-    let found = own && visit(own);
-    if (found !== undefined || (!isPrefix && this.prefixes.size === 0)) return found;
+  /** Visits the lists that share a key with `access`, until `visit` returns a result. */
+  find<Found>({ isPrefix, key }: Access, visit: Visit<Turn, Found>): Found | undefined {
+    if (isPrefix) return this.findInPrefixesOf(key, visit) ?? this.findUnder(key, visit);
+    const own = this.keys.size === 0 ? undefined : this.keys.get(key);
+    const found = own && visit(own);
+    return found ?? this.findInPrefixesOf(key, visit);
+  }
+
+  /** Visits the lists of the prefixes with which `key` starts. */
+  private findInPrefixesOf<Found>(key: string, visit: Visit<Turn, Found>): Found | undefined {
+    if (this.prefixes.size === 0) return undefined;
     for (const length of this.prefixLengths) {
-      const outer = length <= key.length ? this.prefixes.get(key.slice(0, length)) : undefined;
-      found = outer && visit(outer);
-      if (found !== undefined) return found;
-    }
-    const inner = isPrefix ? this.linesUnder(key) : undefined;
-    for (const line of inner ?? []) {
-      if (line.turns.length === 0) inner?.delete(line);
-      else found = visit(line);
+      const list = length <= key.length ? this.prefixes.get(key.slice(0, length)) : undefined;
+      const found = list && visit(list);
       if (found !== undefined) return found;
     }
     return undefined;
   }
 
-  /** The result may include lines that have been removed, which are empty. */
-  private linesUnder(prefix: string): Set<Line<Turn>> | undefined {
-    const { indexes, keys, prefixes } = this;
-    let index = indexes.get(prefix.length);
-    if (index === undefined) {
-      index = new Map();
-      for (const [key, line] of [...keys, ...prefixes]) {
-        addTo(index, key.slice(0, prefix.length), line);
+  /** Visits the lists of the keys and prefixes that start with `prefix`. */
+  private findUnder<Found>(prefix: string, visit: Visit<Turn, Found>): Found | undefined {
+    const lists = this.listsUnder(prefix);
+    if (lists === undefined) return undefined;
+    for (const list of lists) {
+      if (list.turns.length === 0) {
+        lists.delete(list);
+        continue;
       }
-      if (indexes.size === 0) this.indexUpdatesLeft = keys.size + prefixes.size;
-      indexes.set(prefix.length, index);
+      const found = visit(list);
+      if (found !== undefined) return found;
     }
-    return index.get(prefix);
+    return undefined;
   }
 
-  private remove(lines: Map<string, Line<Turn>>, key: string): void {
-    lines.delete(key);
+  /** The result may include lists that have been removed, which are empty. */
+  private listsUnder(prefix: string): Set<CallList<Turn>> | undefined {
+    const { groupings, keys, prefixes } = this;
+    let grouping = groupings.get(prefix.length);
+    if (grouping === undefined) {
+      grouping = new Map();
+      for (const [key, list] of [...keys, ...prefixes]) {
+        addTo(grouping, key.slice(0, prefix.length), list);
+      }
+      if (groupings.size === 0) this.groupingUpdatesLeft = keys.size + prefixes.size;
+      groupings.set(prefix.length, grouping);
+    }
+    return grouping.get(prefix);
+  }
+
+  private remove(lists: Map<string, CallList<Turn>>, key: string): void {
+    lists.delete(key);
     // In V8, each replaced table of a map retains the next one, which slows garbage collection.
-    if (lines === this.keys && lines.size === 0) this.keys = new Map();
+    if (lists === this.keys && lists.size === 0) this.keys = new Map();
     if (this.prefixes.size > 0) return;
     if (this.prefixLengths.size > 0) this.prefixLengths.clear();
-    if (this.keys.size === 0 && this.indexes.size > 0) this.indexes.clear();
+    if (this.keys.size === 0 && this.groupings.size > 0) this.groupings.clear();
   }
 }
 

@@ -45,20 +45,22 @@ export async function retryConflicts<Result>(
       if (waited !== null) await waited;
       const result = await attempt(turn, attempts >= attemptsMax);
       if (result !== CONFLICT) return result;
-      // This is no contention, and each earlier write can cause it only once.
+      // Missing this client's own plain write costs no attempt, because each is missed only once.
       if (turn.missed === "plain write") continue;
       turn.conflicts = attempts;
       const capMs = Math.min(
         CONFLICT_BACKOFF_MS_MAX,
         CONFLICT_BACKOFF_MS_MIN * 2 ** (attempts - 1),
       );
-      const delayMs = turn.missed === null ? capMs * runtime.random() : 0;
+      // A missed call of this client has finished, so only other conflicts need a backoff.
+      const needsBackoff = turn.missed === null;
+      const delayMs = needsBackoff ? capMs * runtime.random() : 0;
       // Another run needs time for its reads and for its commit.
       const latestMs = turn.deadline.endsAtMs - 2 * reservedMsOf(turn.deadline);
       if (attempts >= attemptsMax || runtime.nowMs() + delayMs >= latestMs) {
         throw turn.conflictError();
       }
-      if (turn.missed === null) await pause(runtime, delayMs, signal);
+      if (needsBackoff) await pause(runtime, delayMs, signal);
     }
     throw abortedBeforeWrite();
   } finally {

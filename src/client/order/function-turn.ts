@@ -1,50 +1,69 @@
 /**
- * The turn of `update` or `transact`, which lasts through all runs of its function. It only gives
- * order and avoids wasted runs: the conditions of the commit still decide.
+ * Orders a call of `update` or `transact` among the other calls of its client; see `order.ts`. The
+ * turn lasts through all runs of the function. It gives order and avoids wasted runs, but atomicity
+ * comes from the conditions of the commit.
  *
- * A transaction adds each key to its turn when it first uses it. Transactions read concurrently, so
- * a key that they only read does not make them take turns. Before a commit, each waits for the
- * earlier calls that conflict with it. If one of them has changed what it read, it runs again.
+ * `update` knows its key, so it waits for earlier calls and then runs. A transaction starts at once
+ * and adds each key when it first uses it. For two transactions that read and then set one key:
  *
- * A function can await a call from outside that waits for it, so it keeps its place only for
- * `FUNCTION_TURN_MS_MAX` after its first read.
+ *     first                  second
+ *     `read` returns 0       `read` returns 0, because reads are concurrent
+ *     `finishRun` returns    `finishRun` waits for the first
+ *     commits 1              finds that it has `missed` that commit
+ *                            runs again, reads 1, and commits 2
  *
- * A nested function that writes a key of a running one does not pass it. It would make that run
- * conflict, and the next run would start it again. If it is awaited, the time limit releases it.
+ * A function might await a later call that is waiting for this turn. Two rules end that deadlock:
+ *
+ * - The calls that the function makes itself overtake it; see `bypass.ts`.
+ * - After `FUNCTION_TURN_MS_MAX`, all later calls overtake it; see `Precedence`.
  */
 import type { CallOptions } from "../http/call";
 import { unsentError } from "../http/error-mapping";
 import type { ClientError } from "../model/errors";
 import { FUNCTION_TURN_MS_MAX } from "../model/limits";
-import type { Access, Line } from "./call-index";
+import { NO_BYPASS } from "./bypass";
+import type { Access, CallList } from "./call-index";
 import { remainingBounds, reservedMsOf, timedOutBeforeWrite, waitForCaller } from "./deadlines";
 import { type Caller, runAs } from "./nesting";
-import { type Commit, NO_BYPASS, type Order, Turn } from "./order";
+import { type Commit, type Order, Turn } from "./order";
 
 /** What a run has read, and the last commit of the client before its first read. */
 interface Reads {
   readonly since: Commit;
-  readonly lines: Set<Line<Turn>>;
+  readonly lists: Set<CallList<Turn>>;
 }
 
 /** The kind of earlier call that has changed a key since a run began to read, if any. */
 type Missed = "plain write" | "function" | null;
 
+/**
+ * Whether later calls wait for the function. Its time limit restarts after its first read.
+ *
+ * - `held`: they wait.
+ * - `suspended`: the limit passed during a read of `tx`. They wait again once the function returns.
+ * - `lost`: it passed in the function's own code. They wait again after a run within the limit.
+ */
+type Precedence = "held" | "suspended" | "lost";
+
 export class FunctionTurn extends Turn implements Caller {
   missed: Missed = null;
   /** How many runs have ended in a conflict. */
   conflicts = 0;
+  /** The same array as `accesses`, which `use` extends. */
   private readonly used: Access[];
   private reads: Reads | null = null;
+  /** Whether the writes of the transaction are known, so that it blocks no other reads. */
   private isDecided = false;
   /** Whether a function of the application has been called and has not returned. */
   private isCalled = false;
+  /** Whether this run has called the client, other than through `tx`. */
   private hasNestedCalls = false;
+  /** Whether a nested `update` or `transact` writes one of the keys of this run. */
   private hasNestedWrite = false;
+  /** Whether an earlier function that writes one of its keys has exceeded the time limit. */
   private followsStall = false;
   private pendingReads = 0;
-  /** A lent place is taken back when the function returns, and a lost one after a quick run. */
-  private place: "held" | "lent" | "lost" = "held";
+  private precedence: Precedence = "held";
   private cancelTimer: (() => void) | null = null;
   private readonly isTransaction: boolean;
 
@@ -54,25 +73,32 @@ export class FunctionTurn extends Turn implements Caller {
     super(order, order.nextNumber(), used, order.calls.deadlineOf(options));
     this.used = used;
     this.isTransaction = accesses.length === 0;
-    order.nest(this);
+    order.recordCaller(this);
     for (const access of accesses) this.use(access);
   }
 
   override blocks(later: Turn): boolean {
-    if (this.place !== "held" || (later.isPlain && later.number <= this.yieldsUpTo)) return false;
-    return super.blocks(later) || (!later.isPlain && this.blocksNestedWriter(later));
+    if (this.precedence !== "held") return false;
+    if (later.isPlain) return later.number > this.yieldsToPlainUpTo && super.blocks(later);
+    return super.blocks(later) || this.blocksNestedWriter(later);
   }
 
+  /**
+   * Whether a nested `update` or `transact` must wait despite the bypass. If it wrote a key of this
+   * run, the run would conflict, and the next run would start it again. If the function awaits it,
+   * the time limit releases it.
+   */
   private blocksNestedWriter({ accesses }: Turn): boolean {
-    // A bypass that it has inherited breaks a cycle through another function.
-    if (this.bypasses?.size !== 1 || !this.bypasses.has(this)) return false;
+    // An inherited bypass breaks a deadlock through another function, so it always applies.
+    const hasOnlyOwnBypass = this.bypasses?.size === 1 && this.bypasses.has(this);
+    if (!hasOnlyOwnBypass) return false;
     // If a function before it has stalled, its first run could stall in the same way.
     if (this.followsStall && this.conflicts === 0) return false;
     return accesses.some((access) => access.isWrite && this.uses(access));
   }
 
   private uses(access: Access): boolean {
-    return this.order.functions.find(access, (line) => line.has(this) || undefined) ?? false;
+    return this.order.functions.find(access, (list) => list.has(this) || undefined) ?? false;
   }
 
   override get isPlain(): boolean {
@@ -99,17 +125,18 @@ export class FunctionTurn extends Turn implements Caller {
   onNestedWrite(access: Access): void {
     if (!this.isCalled || this.hasNestedWrite || !this.uses(access)) return;
     this.hasNestedWrite = true;
-    this.place = "held";
+    this.precedence = "held";
     this.cancelTimer?.();
     if (this.isRunning) this.startTimer();
   }
 
+  /** Adds a key or prefix to the turn, so that later calls on it wait. */
   use(access: Access): void {
     if (this.hasLeft) return;
-    const count = this.lines.length;
+    const count = this.lists.length;
     this.join(this.order.functions.of(access));
     if (access.isWrite) this.join(this.order.writes.of(access));
-    if (this.lines.length > count) this.used.push(access);
+    if (this.lists.length > count) this.used.push(access);
     if (access.isWrite) this.caller?.onNestedWrite(access);
   }
 
@@ -130,7 +157,7 @@ export class FunctionTurn extends Turn implements Caller {
 
   /**
    * Calls the function. It cannot be stopped, so it is abandoned at the deadline. A function of the
-   * client itself awaits only its reads, so it always keeps its place.
+   * client itself awaits only its reads, so it always keeps its precedence.
    */
   async run<Result>(work: () => Result | Promise<Result>, isInternal = false): Promise<Result> {
     const { runtime } = this.order.calls;
@@ -151,35 +178,28 @@ export class FunctionTurn extends Turn implements Caller {
       this.hasNestedWrite = false;
       this.cancelTimer?.();
       this.setBypass(this, NO_BYPASS);
-      if (this.place === "lent" || runtime.nowMs() < slowAtMs) this.place = "held";
+      if (this.precedence === "suspended" || runtime.nowMs() < slowAtMs) this.precedence = "held";
     }
   }
 
   /** Sends a read of the function after the earlier writes of those keys. */
   async read<Result>(accesses: readonly Access[], send: () => Promise<Result>): Promise<Result> {
-    const findWrite = () => {
-      for (const access of accesses) {
-        const blocker = this.order.writes.find(access, (line) =>
-          line.findBefore(this, (earlier) => earlier.blocks(this)),
-        );
-        if (blocker !== undefined) return blocker;
-      }
-      return undefined;
-    };
     for (const access of accesses) this.use(access);
     const isFirst = this.pendingReads++ === 0 && this.reads === null;
+    // The time limit excludes the first read, and every read after a nested write.
     if (isFirst || this.hasNestedWrite) this.cancelTimer?.();
     try {
-      const waited = this.waitFor(findWrite);
+      const waited = this.waitFor(() => this.findEarlierWrite(accesses));
       if (waited !== null) await waited;
       if (!this.hasLeft) {
-        this.reads ??= { since: this.order.lastCommit, lines: new Set() };
-        for (const access of accesses) this.reads.lines.add(this.order.functions.of(access));
+        this.reads ??= { since: this.order.lastCommit, lists: new Set() };
+        for (const access of accesses) this.reads.lists.add(this.order.functions.of(access));
       }
       return await send();
     } finally {
       this.pendingReads--;
-      if (this.hasNestedWrite ? this.isRunning : isFirst && this.isCalled) this.startTimer();
+      const restartsLimit = this.hasNestedWrite ? this.isRunning : isFirst && this.isCalled;
+      if (restartsLimit) this.startTimer();
       if (this.hasNestedCalls) this.onNestedCall();
     }
   }
@@ -197,7 +217,7 @@ export class FunctionTurn extends Turn implements Caller {
       order.wake(this);
     };
     this.reads = null;
-    // A run without writes may have declined because of a value that an earlier call is changing.
+    // A run without writes stays undecided: if it has missed a write, its next run may write.
     decide(this.isWrite);
     await this.waitFor(() => {
       const blocker = order.findBlocker(this);
@@ -208,9 +228,20 @@ export class FunctionTurn extends Turn implements Caller {
     });
   }
 
-  private findMissed({ lines, since }: Reads): Missed {
+  private findEarlierWrite(accesses: readonly Access[]): Turn | undefined {
+    for (const access of accesses) {
+      const blocker = this.order.writes.find(access, (list) =>
+        list.findBefore(this, (earlier) => earlier.blocks(this)),
+      );
+      if (blocker !== undefined) return blocker;
+    }
+    return undefined;
+  }
+
+  /** Searches the commits since the first read for an earlier call that changed what was read. */
+  private findMissed({ lists, since }: Reads): Missed {
     const wasRead = (access: Access) =>
-      access.isWrite && this.order.functions.find(access, (line) => lines.has(line) || undefined);
+      access.isWrite && this.order.functions.find(access, (list) => lists.has(list) || undefined);
     for (let commit = since.next; commit !== null; commit = commit.next) {
       if (commit.number > this.number || !commit.accesses.some(wasRead)) continue;
       return commit.isPlain ? "plain write" : "function";
@@ -224,6 +255,7 @@ export class FunctionTurn extends Turn implements Caller {
     throw this.conflicts > 0 ? this.conflictError() : timedOutBeforeWrite("the call");
   }
 
+  /** Like `Order.wait`, but returns null if nothing blocks, and rejects if the wait fails. */
   private waitFor(findBlocker: () => Turn | undefined): Promise<void> | null {
     const { deadline, order } = this;
     let blocker: Turn | undefined;
@@ -246,15 +278,15 @@ export class FunctionTurn extends Turn implements Caller {
   private startTimer(): void {
     const { runtime } = this.order.calls;
     this.cancelTimer?.();
-    if (this.place !== "held") return;
-    this.cancelTimer = runtime.after(FUNCTION_TURN_MS_MAX, () => this.losePlace(), true);
+    if (this.precedence !== "held") return;
+    this.cancelTimer = runtime.after(FUNCTION_TURN_MS_MAX, () => this.onTimeLimit(), true);
   }
 
-  private losePlace(): void {
+  private onTimeLimit(): void {
     const { order } = this;
     // Slow reads delay all transactions on a hot key at once, which must still commit in turn.
-    this.place = this.isRunning ? "lost" : "lent";
-    // Otherwise, each of the following functions could stall in the same way.
+    this.precedence = this.isRunning ? "lost" : "suspended";
+    // The functions queued after it could each stall too, so plain calls overtake them all.
     const written = this.used.filter(({ isWrite }) => isWrite);
     const following = order.functionsOn(written).filter(({ number }) => number > this.number);
     for (const turn of following) if (turn instanceof FunctionTurn) turn.followsStall = true;
