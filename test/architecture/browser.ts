@@ -35,11 +35,12 @@ const CLIENT = new Set([
 ]);
 
 const NODE_NAMES = new Set(["Bun", "process", "Buffer", "require"]);
-/** Pure functions for JSON, names, durations and rights, shared with the command line. */
+/** Pure functions for JSON, names, durations, errors and rights, shared with the command line. */
 const SHARED_FUNCTIONS = new Set([
   "src/base/control-characters",
   "src/base/json/parts",
   "src/base/durations",
+  "src/base/thrown",
   "src/client/admin/own-rights",
   "src/model/node-mentions",
 ]);
