@@ -7,7 +7,8 @@ import type { FatalErrorCode, StartupErrorCode } from "../../src/model/errors";
 import type { SimulatedNode } from "../../src/simulation/node/node";
 
 /**
- * Each exemption, with the item of "What is not guaranteed" in docs/learn/guarantees.md behind it.
+ * Each exemption, with the limit that justifies it: an item of "What is not guaranteed" in
+ * docs/learn/guarantees.md, or of docs/reference/edge-cases.md.
  */
 export const EXEMPTIONS = {
   /** A damaged node may lack the entries that it had when the fault hit it, but no later ones. */

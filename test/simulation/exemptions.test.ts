@@ -10,9 +10,10 @@ const ROOT = join(import.meta.dir, "../..");
 const read = (path: string) => readFileSync(join(ROOT, path), "utf8");
 const play = (story: (stage: Stage) => void) => playScript({ seedsMax: 1, play: story }, "1", {});
 
-test("each exemption names an item of What is not guaranteed", () => {
+test("each exemption names a documented limit of the guarantees", () => {
   const [, section = ""] = read("docs/learn/guarantees.md").split("## What is not guaranteed");
-  const items = [...section.matchAll(/^- \*\*(.+?)\.\*\*/gm)].map(([, title]) => title);
+  const limits = section + read("docs/reference/edge-cases.md");
+  const items = [...limits.matchAll(/^- \*\*(.+?)\.\*\*/gm)].map(([, title]) => title);
   for (const item of Object.values(EXEMPTIONS)) expect(items).toContain(item);
 });
 
