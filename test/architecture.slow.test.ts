@@ -7,6 +7,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { PAGE, pageIsIsolated } from "./architecture/browser";
 import {
+  DEPENDENCIES_PAGE,
   type Manifest,
   undeclaredImports,
   undocumentedDependencies,
@@ -39,7 +40,7 @@ import {
 
 const sources = readSources(["src", "test", "scripts", "bench"]);
 const manifest: Manifest = await Bun.file(join(projectRoot, "package.json")).json();
-const contributing = readFileSync(join(projectRoot, "CONTRIBUTING.md"), "utf8");
+const dependenciesPage = readFileSync(join(projectRoot, DEPENDENCIES_PAGE), "utf8");
 
 const rules: Readonly<Record<string, Rule>> = {
   "modules import only from lower layers": importsGoDown,
@@ -71,8 +72,8 @@ describe("architecture rules", () => {
   test("subfolders do not import each other in a cycle", () => {
     expect(findPartCycles(sources, PART_CYCLE_EXCEPTIONS)).toEqual([]);
   });
-  test("every dependency is listed in CONTRIBUTING.md", () => {
-    expect(describeAll(undocumentedDependencies(manifest, contributing))).toEqual([]);
+  test("every dependency is listed in the manual", () => {
+    expect(describeAll(undocumentedDependencies(manifest, dependenciesPage))).toEqual([]);
   });
   test("every package that src imports is declared", () => {
     expect(describeAll(sources.flatMap((source) => undeclaredImports(source, manifest)))).toEqual(
@@ -301,6 +302,11 @@ describe("code size and type safety rules", () => {
       objections(functionsAreShort, "src/a.ts", `class A { ${wrap(lines(59)).slice(9)} }`),
     ).toBe(1);
   });
+  test("allows long functions only in the wiring of a node", () => {
+    const long = `function f() {\n${lines(59)}\n}`;
+    expect(objections(functionsAreShort, "src/actors/node-parts.ts", long)).toBe(0);
+    expect(objections(functionsAreShort, "src/actors/node-handle.ts", long)).toBe(1);
+  });
   test("rejects a line of 101 columns", () => {
     expect(objections(linesAreNarrow, "scripts/a.ts", `// ${"→".repeat(97)}`)).toBe(0);
     expect(objections(linesAreNarrow, "scripts/a.ts", `// ${"→".repeat(98)}`)).toBe(1);
@@ -344,7 +350,7 @@ describe("code size and type safety rules", () => {
 describe("dependencies", () => {
   const sample: Manifest = { dependencies: { xstate: "1" }, devDependencies: { "@a/b": "1" } };
 
-  test("reports a dependency missing from CONTRIBUTING.md", () => {
+  test("reports a dependency missing from the manual", () => {
     const names = (text: string) => undocumentedDependencies(sample, text).map((v) => v.message);
     expect(names("- `xstate`: the machines.\n- `@a/b`: builds.")).toEqual([]);
     expect(names("- `xstate`: the machines.\nWe use `@a/b`.")).toHaveLength(1);

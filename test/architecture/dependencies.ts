@@ -1,6 +1,8 @@
-/** Every dependency is declared, and CONTRIBUTING.md gives its purpose. */
+/** Every dependency is declared, and the manual gives its purpose. */
 import { importsOf } from "./imports";
 import { type Source, type Violation, violationAt } from "./source";
+
+export const DEPENDENCIES_PAGE = "docs/internals/dependencies.md";
 
 /** The part of package.json that matters here. */
 export interface Manifest {
@@ -15,19 +17,16 @@ function packageOf(specifier: string): string | null {
   return specifier.split("/", specifier.startsWith("@") ? 2 : 1).join("/");
 }
 
-/** One line each in CONTRIBUTING.md: "- `name`: why". */
-export function undocumentedDependencies(
-  manifest: Manifest,
-  contributing: string,
-): readonly Violation[] {
+/** Each dependency needs a line in `DEPENDENCIES_PAGE`: "- `name`: why". */
+export function undocumentedDependencies(manifest: Manifest, page: string): readonly Violation[] {
   const documented = new Set(
-    [...contributing.matchAll(/^- `([^`]+)`: \S/gm)].map((match) => match[1] ?? ""),
+    [...page.matchAll(/^- `([^`]+)`: \S/gm)].map((match) => match[1] ?? ""),
   );
   const names = Object.keys({ ...manifest.dependencies, ...manifest.devDependencies });
   return names
     .filter((name) => !documented.has(name))
     .map((name) => ({
-      path: "CONTRIBUTING.md",
+      path: DEPENDENCIES_PAGE,
       line: 1,
       message: `add a line "- \`${name}\`: why it is there"`,
     }));

@@ -8,6 +8,9 @@ export const LINE_COLUMNS_MAX = 100;
 const STRICT_FOLDERS = ["src/", "bench/"];
 const isStrict = ({ path }: Source) => STRICT_FOLDERS.some((folder) => path.startsWith(folder));
 
+/** Its functions only construct and connect modules, so they grow with the number of modules. */
+const WIRING_FILE = "src/actors/node-parts.ts";
+
 const FUNCTIONS = new Set([
   "FunctionDeclaration",
   "FunctionExpression",
@@ -37,7 +40,7 @@ function linesOfNested(node: SyntaxNode): readonly number[] {
 
 /** Limits the function length. Nested functions are counted separately. */
 export const functionsAreShort: Rule = (source) => {
-  if (!isStrict(source)) return [];
+  if (!isStrict(source) || source.path === WIRING_FILE) return [];
   return walk(source.program).flatMap(({ node }) => {
     if (!FUNCTIONS.has(node.type)) return [];
     const { start, end } = node.loc;
