@@ -24,7 +24,7 @@ export const EXEMPTIONS = {
   /** Whole disks are lost only on a minority, and only if the other nodes can detect it. */
   undetectableWipe: "Detecting wiped disks",
   /** A node need not detect its own rollback. If no peer does, it is wiped before it votes. */
-  undetectedRollback: "Lost disks",
+  undetectedRollback: "A reverted disk",
   /** Founders without entries need not elect a leader while a damaged node has a log. */
   blankFounders: "Failures while a cluster is founded",
   /** A log loses its tail only if the mark in the hard state covers that tail. */
