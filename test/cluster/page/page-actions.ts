@@ -6,6 +6,8 @@ import type { Cluster } from "../harness/cluster";
 import { eventually } from "../harness/deadline";
 import type { NodeProcess } from "../harness/node-process";
 
+const PHONE_WIDTH_MAX = 640;
+
 export const urlOf = (node: NodeProcess) => `http://127.0.0.1:${node.apiPort}/`;
 
 /** Waits for an element that matches `selector`. Throws on timeout. */
@@ -31,7 +33,7 @@ export async function writeSome(cluster: Cluster, writes: number): Promise<void>
 /** Opens another view by clicking its link. */
 export const show = (
   page: Page,
-  view: "Cluster" | "Keys" | "Coordination" | "Queues" | "Accounts" | "Statecharts",
+  view: "Cluster" | "Keys" | "Coordination" | "Queues" | "Accounts" | "Usage" | "Statecharts",
 ) => page.getByRole("link", { name: view, exact: true }).click();
 
 /** Waits until `count` elements match `selector`. */
@@ -44,6 +46,9 @@ export const waitForElements = (page: Page, selector: string, count: number) =>
 export async function expectEveryPanelFilled({ page }: OpenPage): Promise<void> {
   await show(page, "Statecharts");
   await waitForElement(page, '.machine[aria-pressed="true"] .machine-state');
+  // A phone shows substates only in the full chart.
+  if ((page.viewportSize()?.width ?? 0) <= PHONE_WIDTH_MAX)
+    await page.getByLabel("Details").check();
   await waitForElement(page, '.state[data-lit="true"][data-state="leader.serving"]');
   await waitForElement(page, '.arrow[data-taken="true"]');
   await show(page, "Keys");

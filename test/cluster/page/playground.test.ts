@@ -171,6 +171,15 @@ describe.skipIf(!hasBrowser)("the playground", () => {
     await playToEnd(page, partition, () => page.click(MAIN));
     await button(page, "Pause").click();
     await saveScreenshot(page, "phone");
+    await page.locator(".panel-chart").scrollIntoViewIfNeeded();
+    const chart = page.locator(".zoom-frame");
+    await chart.scrollIntoViewIfNeeded();
+    await saveScreenshot(page, "phone-chart");
+    const hidden = await chart.evaluate((frame) => [
+      frame.scrollWidth - frame.clientWidth,
+      frame.scrollHeight - frame.clientHeight,
+    ]);
+    expect(hidden).toEqual([0, 0]);
     expect(await page.evaluate("document.documentElement.scrollWidth")).toBe(PHONE.width);
     expect(await accessibilityViolations(page)).toEqual([]);
   });

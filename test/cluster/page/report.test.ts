@@ -83,6 +83,9 @@ test.skipIf(!hasBrowser)(
             "leader",
           ]);
           await page.locator(`.node[data-node="${successor.id}"]`).click();
+          await waitForElement(page, '.state[data-lit="true"][data-state="leader"]');
+          // A phone shows substates only in the full chart.
+          if (view.width === 375) await page.getByLabel("Details").check();
           await waitForElement(page, '.state[data-lit="true"][data-state="leader.serving"]');
           await waitForElement(page, ".plot canvas");
           const path = `${PICTURES}/${view.colorScheme}-${view.width}`;

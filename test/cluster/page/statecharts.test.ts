@@ -8,8 +8,9 @@ import { eventually } from "../harness/deadline";
 import { NamedNodes } from "../harness/named-nodes";
 import { waitForElement } from "./page-actions";
 
-const LAPTOP = { width: 1366, height: 800 } as const;
+const LAPTOP = { width: 1366, height: 680 } as const;
 const PHONE = { width: 390, height: 844 } as const;
+const SMALL_PHONE = { width: 360, height: 680 } as const;
 /** If set, a screenshot of every chart is saved to this directory. */
 const shotsDirectory = process.env.BALSA_CHART_SCREENSHOTS;
 
@@ -84,7 +85,7 @@ async function expectRolesTogether(page: Page, shotName: string): Promise<void> 
   if (shotsDirectory !== undefined) {
     await page.screenshot({ path: join(shotsDirectory, `roles-${shotName}.png`) });
   }
-  for (const role of ["follower", "candidate", "leader"]) {
+  for (const role of ["follower", "preCandidate", "candidate", "leader"]) {
     await waitUntilInView(page, `.state[data-state="${role}"]`);
   }
   expect(await smallestLabel(page)).toBeGreaterThanOrEqual(12);
@@ -163,6 +164,12 @@ test.skipIf(!hasBrowser)(
         const leading = '.state[data-lit="true"][data-state="leader.serving"]';
 
         const phone = await openPage(browser, url, { ...PHONE, colorScheme: "dark" });
+        await waitForElement(phone.page, '.state[data-lit="true"][data-state="leader"]');
+        for (const size of [SMALL_PHONE, PHONE]) {
+          await phone.page.setViewportSize(size);
+          await expectRolesTogether(phone.page, `phone-${size.width}`);
+        }
+        await phone.page.getByLabel("Details").check();
         await waitForElement(phone.page, leading);
         await expectEveryChartReadable(phone.page, "phone");
         await expectPinchZooms(phone.page);

@@ -5,12 +5,10 @@ import type { ComponentChildren } from "preact";
 import { useEffect } from "preact/hooks";
 import type { InspectAnswer, Transition } from "../../../client/index";
 import { machineTitle, namedReason, nodeName } from "../live/node-names";
-import { activeStates, arrowTaken } from "../view/chart";
 import type { DrawnChart } from "../view/chart-overview";
 import { formatDuration } from "../view/formats";
 import { formatStep, kindOf } from "../view/transitions";
 import { ChartFigure, ChartTable } from "./chart-figure";
-import { Checkbox } from "./checkbox";
 import { Choice } from "./choice";
 import { Panel } from "./panel";
 
@@ -77,26 +75,13 @@ interface ChartViewProps {
 }
 
 function ChartView({ drawn, last, machine, name }: ChartViewProps) {
-  const isDetailed = useSignal(false);
-  const { arrows, shapes } = isDetailed.value ? drawn : (drawn.overview ?? drawn);
-  const taken = last === null ? null : arrowTaken(arrows, last);
   return (
     <>
       <figure>
         <ChartFigure
-          shapes={shapes}
-          tools={
-            drawn.overview && (
-              <Checkbox
-                label="Details"
-                isChecked={isDetailed.value}
-                onChange={(isChecked) => (isDetailed.value = isChecked)}
-              />
-            )
-          }
-          highlighted={activeStates(machine?.state ?? null)}
-          taken={taken?.id ?? null}
-          takenSeq={last?.seq ?? 0}
+          drawn={drawn}
+          state={machine?.state ?? null}
+          last={last}
           label={`The chart of ${name}: ${describeState(machine)}`}
         />
         {last !== null && (

@@ -1,6 +1,11 @@
 /**
- * Lays out a chart in full and as an overview. The overview connects only top-level states,
- * and lists substates in a row, so that the roles of Raft fit on a laptop's screen together.
+ * Lays out a chart. The Raft chart is larger than a screen, so it has two smaller drawings that
+ * show all roles together:
+ *
+ * | drawing  | states                                    | arrows                    | fits     |
+ * |----------|-------------------------------------------|---------------------------|----------|
+ * | overview | the roles, each with a row of substates   | between roles, labelled   | a laptop |
+ * | outline  | only the roles                            | between roles, unlabelled | a phone  |
  */
 import type { ElkNode } from "elkjs/lib/elk-api";
 import type { ChartAnswer } from "../../../client/index";
@@ -21,8 +26,8 @@ export interface Drawing {
 
 export interface DrawnChart extends Drawing {
   readonly chart: ChartAnswer;
-  /** Null for a chart that is always drawn in full. */
-  readonly overview: Drawing | null;
+  /** The overview and the outline, widest first. Empty if the chart is always drawn in full. */
+  readonly summaries: readonly Drawing[];
 }
 
 interface LayoutEngine {
@@ -32,36 +37,58 @@ interface LayoutEngine {
 const ROW_HEIGHT = 40;
 const GAP = 6;
 const TITLE_MARGIN = 16;
+const OUTLINE_STATE_WIDTH = 150;
+const COMPACT_PLACEMENT = {
+  // Straight arrows need no vertical space for bends.
+  "elk.layered.nodePlacement.strategy": "NETWORK_SIMPLEX",
+  "elk.layered.spacing.nodeNodeBetweenLayers": "10",
+} as const;
 
 export async function layOutChart(chart: ChartAnswer, engine: LayoutEngine): Promise<DrawnChart> {
   const arrows = buildArrows(chart);
   const shapes = chartShapes(chart, arrows, await engine.layout(layoutInput(chart, arrows)));
-  const overview = chart.chart === "raft" ? await layOutOverview(chart, engine) : null;
-  return { chart, arrows, shapes, overview };
+  const summaries =
+    chart.chart === "raft"
+      ? [await layOutOverview(chart, engine), await layOutOutline(chart, engine)]
+      : [];
+  return { chart, arrows, shapes, summaries };
 }
 
 const topState = (path: string): string => path.split(".")[0] ?? path;
 
-async function layOutOverview(chart: ChartAnswer, engine: LayoutEngine): Promise<Drawing> {
-  const collapsed: ChartAnswer = {
+/** Keeps only the top-level states and the transitions between them. */
+function collapse(chart: ChartAnswer): ChartAnswer {
+  return {
     ...chart,
     states: chart.states.filter(({ id }) => id === topState(id)),
     transitions: chart.transitions
       .map((one) => ({ ...one, from: topState(one.from), to: one.to && topState(one.to) }))
       .filter(({ from, to }) => from !== to),
   };
+}
+
+async function layOutOutline(chart: ChartAnswer, engine: LayoutEngine): Promise<Drawing> {
+  const collapsed = collapse(chart);
+  const arrows = buildArrows(collapsed);
+  const input = layoutInput(collapsed, arrows);
+  const layout = await engine.layout({
+    ...input,
+    children: (input.children ?? []).map((box) => ({ ...box, width: OUTLINE_STATE_WIDTH })),
+    edges: (input.edges ?? []).map((edge) => ({ ...edge, labels: [] })),
+    layoutOptions: { ...input.layoutOptions, ...COMPACT_PLACEMENT },
+  });
+  return { arrows, shapes: chartShapes(collapsed, arrows, layout) };
+}
+
+async function layOutOverview(chart: ChartAnswer, engine: LayoutEngine): Promise<Drawing> {
+  const collapsed = collapse(chart);
   const arrows = buildArrows(collapsed);
   const input = layoutInput(collapsed, arrows);
   const children = (input.children ?? []).map((box) => {
     const last = substateRow(chart, { id: box.id, x: 0, y: 0 }).at(-1);
     return last ? { ...box, width: last.x + last.width + GAP, height: ROW_HEIGHT } : box;
   });
-  const layoutOptions = {
-    ...input.layoutOptions,
-    // Straight arrows need no vertical space for bends.
-    "elk.layered.nodePlacement.strategy": "NETWORK_SIMPLEX",
-    "elk.layered.spacing.nodeNodeBetweenLayers": "10",
-  };
+  const layoutOptions = { ...input.layoutOptions, ...COMPACT_PLACEMENT };
   const layout = await engine.layout({ ...input, children, layoutOptions });
   const shapes = chartShapes(collapsed, arrows, layout);
   const states = shapes.states.flatMap((state) => {

@@ -5,7 +5,6 @@ import { ChartFigure, ChartTable } from "../../dashboard/panels/chart-figure";
 import { Choice } from "../../dashboard/panels/choice";
 import { Panel } from "../../dashboard/panels/panel";
 import { useIsVisible } from "../../dashboard/panels/use-is-visible";
-import { activeStates, arrowTaken } from "../../dashboard/view/chart";
 import { type DrawnChart, drawChart } from "../live/charts";
 import { NodeChoice } from "./actions-panel";
 import { chosenNode, type PanelProps } from "./panel-props";
@@ -74,10 +73,9 @@ export function ChartPanel(props: PanelProps & { layoutWorker: string }) {
         ) : (
           <>
             <ChartFigure
-              shapes={drawn.shapes}
-              highlighted={activeStates(machine.state)}
-              taken={(last && arrowTaken(drawn.arrows, last)?.id) ?? null}
-              takenSeq={last?.seq ?? 0}
+              drawn={drawn}
+              state={machine.state}
+              last={last}
               label={`The ${machine.chart} chart of ${summary}`}
             />
             <ChartTable transitions={drawn.chart.transitions} />
