@@ -169,7 +169,7 @@ function AccountTable({ accounts, onAction }: AccountTableProps) {
     </button>
   );
   return (
-    <table class="accounts">
+    <table class="accounts stacked">
       <thead>
         <tr>
           <th scope="col">Name</th>
@@ -200,7 +200,7 @@ function AccountTable({ accounts, onAction }: AccountTableProps) {
             <td class="mono" data-label="roles">
               {account.roles?.map(formatName).join(", ") || "none"}
             </td>
-            <td class="number">
+            <td class="number actions">
               {account.proof === "password" &&
                 button({ kind: "password", account }, "Password", "Change the password of")}
               {button({ kind: "rights", account }, "Rights", "Edit the rights of")}

@@ -94,7 +94,7 @@ interface QueuesProps {
 const QUEUE_HEADINGS = ["Name", "Ready", "Delayed", "Active", "Dead", "Workers", "Oldest job"];
 
 const Queues = ({ onOpen, open, queues }: QueuesProps) => (
-  <Table label="List of queues" headings={QUEUE_HEADINGS} numbers={6}>
+  <Table label="List of queues" headings={QUEUE_HEADINGS} isStacked numbers={6}>
     {queues.map(({ counts, name, waitingSinceMs, workers }) => (
       <tr key={name}>
         <td class="mono user-text">
@@ -107,14 +107,24 @@ const Queues = ({ onOpen, open, queues }: QueuesProps) => (
             {escapeInvisible(name)}
           </button>
         </td>
-        <td class="number">{formatCount(counts.ready)}</td>
-        <td class="number">{formatCount(counts.delayed)}</td>
-        <td class="number">{formatCount(counts.active)}</td>
-        <td class="number" data-warn={counts.dead > 0}>
+        <td class="number" data-label="ready">
+          {formatCount(counts.ready)}
+        </td>
+        <td class="number" data-label="delayed">
+          {formatCount(counts.delayed)}
+        </td>
+        <td class="number" data-label="active">
+          {formatCount(counts.active)}
+        </td>
+        <td class="number" data-label="dead" data-warn={counts.dead > 0}>
           {formatCount(counts.dead)}
         </td>
-        <td class="number">{formatCount(workers.filter(({ isAlive }) => isAlive).length)}</td>
-        <td class="number">{formatAgeOf(waitingSinceMs)}</td>
+        <td class="number" data-label="workers">
+          {formatCount(workers.filter(({ isAlive }) => isAlive).length)}
+        </td>
+        <td class="number" data-label="oldest job">
+          {formatAgeOf(waitingSinceMs)}
+        </td>
       </tr>
     ))}
   </Table>
@@ -125,12 +135,19 @@ const WorkersPanel = ({ queue: { name, workers } }: { queue: QueueStatus }) => (
     {workers.length === 0 ? (
       <p class="empty">No worker is running.</p>
     ) : (
-      <Table label="List of workers" headings={["Worker", "Active jobs", "State"]} numbers={1}>
+      <Table
+        label="List of workers"
+        headings={["Worker", "Active jobs", "State"]}
+        isStacked
+        numbers={1}
+      >
         {workers.map(({ active, id, isAlive }) => (
           <tr key={id}>
-            <td class="mono">{preview(id)}</td>
-            <td class="number">{formatCount(active)}</td>
-            <td data-warn={!isAlive}>
+            <td class="mono user-text">{preview(id)}</td>
+            <td class="number" data-label="active jobs">
+              {formatCount(active)}
+            </td>
+            <td class="words" data-warn={!isAlive}>
               {isAlive ? "running" : "lost; its jobs wait for another worker"}
             </td>
           </tr>
@@ -172,12 +189,12 @@ function DeadLettersPanel({ queue: { counts, name } }: { queue: QueueStatus }) {
       <ReadStatus subject="the dead letters" reading={dead} />
       <Outcome of={outcome} />
       {letters.length > 0 && (
-        <Table label="List of dead letters" headings={headings} numbers={2}>
+        <Table label="List of dead letters" headings={headings} isStacked numbers={2}>
           {letters.map((letter) => (
             <tr key={letter.id}>
               <DeadLetterCells letter={letter} />
               {mayResolve && (
-                <td>
+                <td class="actions">
                   <Action label="Retry" id={letter.id} onClick={(id) => resolve("retry", id)} />
                   <Action label="Remove" id={letter.id} onClick={(id) => (removed.value = id)} />
                 </td>
@@ -204,15 +221,21 @@ function DeadLettersPanel({ queue: { counts, name } }: { queue: QueueStatus }) {
 const DeadLetterCells = ({ letter }: { letter: DeadLetter }) => (
   <>
     <td class="mono user-text">{escapeInvisible(letter.id)}</td>
-    <td class="number">{formatCount(letter.attempts)}</td>
-    <td class="number">{formatAgeOf(letter.failedAtMs)} ago</td>
+    <td class="number" data-label="attempts">
+      {formatCount(letter.attempts)}
+    </td>
+    <td class="number" data-label="failed">
+      {formatAgeOf(letter.failedAtMs)} ago
+    </td>
     <td class="user-text">
       <details>
         <summary>{preview(letter.error) || "(no message)"}</summary>
         <pre>{describeFailure(letter).split("\n").map(escapeInvisible).join("\n")}</pre>
       </details>
     </td>
-    <td class="mono user-text">{formatPreview(letter, PREVIEW_LENGTH)}</td>
+    <td class="mono user-text" data-label="value">
+      {formatPreview(letter, PREVIEW_LENGTH)}
+    </td>
   </>
 );
 

@@ -6,7 +6,7 @@ import type { Role } from "../../../client/index";
 import { describePermissions } from "../view/accounts";
 
 export const RoleTable = ({ roles }: { readonly roles: readonly Role[] }) => (
-  <table class="accounts roles">
+  <table class="accounts roles stacked">
     <thead>
       <tr>
         <th scope="col">Role</th>

@@ -6,13 +6,15 @@ interface TableProps {
   readonly headings: readonly string[];
   /** How many columns after the first hold numbers. */
   readonly numbers: number;
+  /** Whether each row becomes a block on a phone. Its cells then need a `data-label`. */
+  readonly isStacked?: boolean;
   readonly children: ComponentChildren;
 }
 
-export const Table = ({ children, headings, label, numbers }: TableProps) => (
+export const Table = ({ children, headings, isStacked, label, numbers }: TableProps) => (
   // biome-ignore lint/a11y/noNoninteractiveTabindex: Justification: it scrolls.
   <section class="scroll figures" tabIndex={0} aria-label={label}>
-    <table>
+    <table class={isStacked ? "stacked" : undefined}>
       <thead>
         <tr>
           {headings.map((heading, at) => (

@@ -85,7 +85,7 @@ function describeQuota(usage: UsageAnswer): string {
 function Share({ part, whole }: { part: number; whole: number }) {
   const percent = whole > 0 ? Math.round((100 * part) / whole) : 0;
   return (
-    <td class="share">
+    <td class="share" data-label="share">
       <progress max={100} value={percent} aria-hidden="true" /> {percent} %
     </td>
   );
@@ -109,7 +109,7 @@ function Totals({ usage }: { usage: UsageAnswer }) {
     <Table label="Memory by kind" headings={headings} numbers={2}>
       {rows.map(([what, count, bytes]) => (
         <tr key={what}>
-          <td>{what}</td>
+          <td class="words">{what}</td>
           <td class="number">{count}</td>
           <td class="number">{formatBytes(bytes)}</td>
           <Share part={bytes} whole={whole} />
@@ -126,15 +126,24 @@ const Owners = ({ owners }: { owners: readonly OwnerUsage[] }) => (
   <Table
     label="Memory by account"
     headings={["Account", "Leases", "Sessions", "Cached results", "Size"]}
+    isStacked
     numbers={4}
   >
     {owners.map((owner) => (
       <tr key={holderName(owner)}>
-        <td>{holderName(owner)}</td>
-        <td class="number">{formatCount(owner.leases)}</td>
-        <td class="number">{formatCount(owner.sessions)}</td>
-        <td class="number">{formatCount(owner.results)}</td>
-        <td class="number">{formatBytes(owner.lease_bytes + owner.result_bytes)}</td>
+        <td class="user-text">{holderName(owner)}</td>
+        <td class="number" data-label="leases">
+          {formatCount(owner.leases)}
+        </td>
+        <td class="number" data-label="sessions">
+          {formatCount(owner.sessions)}
+        </td>
+        <td class="number" data-label="cached results">
+          {formatCount(owner.results)}
+        </td>
+        <td class="number" data-label="size">
+          {formatBytes(owner.lease_bytes + owner.result_bytes)}
+        </td>
       </tr>
     ))}
   </Table>
@@ -149,10 +158,10 @@ function Prefixes({ onOpen, usage }: { usage: UsageAnswer; onOpen: (prefix: stri
   const headings = ["Prefix", "Keys", "Size", "History", "Share"];
   if (hasWriters) headings.push("Writers");
   return (
-    <Table label="Memory by prefix" headings={headings} numbers={3}>
+    <Table label="Memory by prefix" headings={headings} isStacked numbers={3}>
       {prefixes.map((row) => (
         <tr key={titleOf(row)}>
-          <td class="mono" title={titleOf(row)}>
+          <td class="mono user-text" title={titleOf(row)}>
             {row.is_key || row.prefix_encoding !== undefined ? (
               truncate(titleOf(row), PREFIX_LENGTH)
             ) : (
@@ -161,14 +170,24 @@ function Prefixes({ onOpen, usage }: { usage: UsageAnswer; onOpen: (prefix: stri
               </button>
             )}
           </td>
-          <td class="number">{formatCount(row.keys)}</td>
-          <td class="number">{formatBytes(row.key_bytes)}</td>
-          <td class="number">{formatBytes(row.history_bytes)}</td>
+          <td class="number" data-label="keys">
+            {formatCount(row.keys)}
+          </td>
+          <td class="number" data-label="size">
+            {formatBytes(row.key_bytes)}
+          </td>
+          <td class="number" data-label="history">
+            {formatBytes(row.history_bytes)}
+          </td>
           <Share
             part={row.key_bytes + row.history_bytes}
             whole={selected.key_bytes + selected.history_bytes}
           />
-          {hasWriters && <td>{formatNameList(row.writers.map(formatName))}</td>}
+          {hasWriters && (
+            <td class="user-text" data-label="writers">
+              {formatNameList(row.writers.map(formatName))}
+            </td>
+          )}
         </tr>
       ))}
     </Table>
@@ -193,14 +212,21 @@ function BudgetsPanel({ feed }: { feed: NodeFeed }) {
         <Table
           label={`List of the budgets of node ${nodeName(feed.id)}`}
           headings={["Budget", "Used", "Limit", "Held by"]}
+          isStacked
           numbers={2}
         >
           {reading.body.budgets.map((budget) => (
             <tr key={budget.name} data-full={budget.used >= budget.capacity}>
               <td>{budget.name.replaceAll("_", " ")}</td>
-              <td class="number">{formatAmount(budget, budget.used)}</td>
-              <td class="number">{formatAmount(budget, budget.capacity)}</td>
-              <td class="holders">{formatHolders(budget)}</td>
+              <td class="number" data-label="used">
+                {formatAmount(budget, budget.used)}
+              </td>
+              <td class="number" data-label="limit">
+                {formatAmount(budget, budget.capacity)}
+              </td>
+              <td class="holders user-text" data-label="held by">
+                {formatHolders(budget)}
+              </td>
             </tr>
           ))}
         </Table>
