@@ -1,6 +1,5 @@
 /** Converts values between the API and the editor. */
 import { JsonText } from "../../../base/json/parts";
-import { messageOf } from "../../../base/thrown";
 import { escapeInvisible, formatBytes, truncate } from "./formats";
 
 /** How the editor's text becomes a value. */
@@ -69,7 +68,7 @@ export function findJsonError(text: string): string | null {
     JSON.parse(text);
     return null;
   } catch (error) {
-    return messageOf(error);
+    return error instanceof Error ? error.message : String(error);
   }
 }
 
