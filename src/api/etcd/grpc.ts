@@ -4,12 +4,8 @@ import { Turns } from "../../base/turns";
 import { DEFAULT_REQUEST_LIMITS, type RequestLimits } from "../../model/request-limits";
 import type { Admit, MessageMemory } from "../grpc/calls";
 import { STATUS } from "../grpc/calls";
-import {
-  type AcceptCall,
-  DEFAULT_MESSAGE_LIMITS,
-  type MessageLimits,
-  serveGrpc,
-} from "../grpc/grpc";
+import { type AcceptCall, serveGrpc } from "../grpc/grpc";
+import { DEFAULT_MESSAGE_LIMITS, type MessageLimits } from "../grpc/grpc-service";
 import { CallMetrics } from "./call-metrics";
 import type { Calls } from "./calls";
 import { etcdError } from "./errors";

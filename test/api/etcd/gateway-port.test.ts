@@ -12,7 +12,7 @@ import {
   GATEWAY_BODY_ITEMS_MAX,
 } from "../../../src/api/etcd/message-limits";
 import { admit } from "../../../src/api/etcd/service";
-import { NESTED_MESSAGES_MAX } from "../../../src/api/grpc/grpc";
+import { NESTED_MESSAGES_MAX } from "../../../src/api/grpc/grpc-service";
 import { encodeLogin } from "../../../src/api/service/auth/secrets";
 import { BODY_BYTES_MAX, SMALL_BODY_BYTES_MAX } from "../../../src/model/limits";
 import { JSON_STRUCTURE_MAX } from "../../../src/model/strict-json";
