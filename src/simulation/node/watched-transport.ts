@@ -38,3 +38,14 @@ export function watchTransport<Node>(
   });
   return overriding(transport, { start: (handlers) => transport.start(wrapHandlers(handlers)) });
 }
+
+/** Copies each sent message. A node reuses the buffer, but wrappers and observers may keep it. */
+export const copyingSends = (transport: Transport): Transport => ({
+  start: (handlers) => transport.start(handlers),
+  setPeers: (peers) => transport.setPeers(peers),
+  send: (to, message) => transport.send(to, message.slice()),
+  disconnect: (peer, reason) => transport.disconnect(peer, reason),
+  redial: (peer) => transport.redial(peer),
+  links: () => transport.links(),
+  stop: () => transport.stop(),
+});
