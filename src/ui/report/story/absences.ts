@@ -11,10 +11,10 @@ import type { FaultKind } from "./faults";
 import {
   around,
   between,
+  earliest,
   instant,
   type Moment,
   NEVER_MS,
-  nth,
   overlaps,
   type Period,
   subtract,
@@ -190,10 +190,7 @@ function findEnd(node: number, run: Run, next: Run | undefined, seen: Sightings)
     });
   }
   const dated = lost.filter(({ isDated, start }) => isDated && start.latestMs >= lastMs);
-  const unlinked = nth(
-    dated.map(({ start }) => start),
-    1,
-  );
+  const unlinked = earliest(dated.map(({ start }) => start));
   const heardMs = dated.length > 0 ? Math.max(lastMs, unlinked.earliestMs) : lastMs;
   const signedMs = lastMs + (causeOf(transitions.at(-1), "alive")?.ms ?? NEVER_MS);
   if (next === undefined) {

@@ -31,6 +31,12 @@ export function nth(moments: readonly Moment[], count: number): Moment {
   return { atMs: pick("atMs"), earliestMs: pick("earliestMs"), latestMs: pick("latestMs") };
 }
 
+/** Returns the time of the first of the events, or `NEVER` if there are none. */
+export const earliest = (moments: readonly Moment[]): Moment => nth(moments, 1);
+
+/** Returns the time of the last of the events, or `NEVER` if there are none. */
+export const latest = (moments: readonly Moment[]): Moment => nth(moments, moments.length);
+
 /** Subtraction would not order two infinite times. */
 export const ascending = (a: number, b: number): number => Number(a > b) - Number(a < b);
 

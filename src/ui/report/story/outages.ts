@@ -12,18 +12,20 @@ import {
   type Gap,
   type Stretch,
 } from "./evidence";
-import { lastContact, type Tenure } from "./leaders";
+import { lastContact } from "./last-commit";
+import type { Tenure } from "./leaders";
 import {
   around,
   between,
+  earliest,
   formatMoment,
   formatTime,
   groupOverlapping,
   instant,
+  latest,
   type Moment,
   NEVER,
   NEVER_MS,
-  nth,
   overlaps,
   type Period,
   VAGUE_MS_MIN,
@@ -94,7 +96,7 @@ export function findInterruptions(
     });
     const pauses = findBlockingLosses(records, before, absences).map(({ start, toMs }) => {
       const end = around(toMs, STALL_SAMPLE_MS, before.won ? STALL_SAMPLE_MS : REJOIN_MS_MAX);
-      return during(nth([start, before.start], 2), nth([end, before.stop], 1));
+      return during(latest([start, before.start]), earliest([end, before.stop]));
     });
     const blocks = [...REJECTING, ...STALLED].flatMap((code) =>
       blockedSpans(records, before, code).map((blocked): Lapse => {
@@ -209,8 +211,8 @@ function boundBlock(records: Records, span: Span, tenure: Tenure) {
   const began = sampled(first.wall_ms - (stall?.age ?? 0));
   const earliestMs = began.earliestMs - (stall && node !== tenure.leader ? REPORT_DELAY_MS_MAX : 0);
   return {
-    start: nth([{ ...began, earliestMs, latestMs: began.latestMs + lateMs }, tenure.start], 2),
-    end: nth([end, tenure.stop], 1),
+    start: latest([{ ...began, earliestMs, latestMs: began.latestMs + lateMs }, tenure.start]),
+    end: earliest([end, tenure.stop]),
   };
 }
 
@@ -229,14 +231,8 @@ function findMissing(records: Records, { end, start }: Stretch, absences: readon
 }
 
 function merge(group: readonly [Lapse, ...Lapse[]]): Lapse {
-  const start = nth(
-    group.map((each) => each.start),
-    1,
-  );
-  const end = nth(
-    group.map((each) => each.end),
-    group.length,
-  );
+  const start = earliest(group.map((each) => each.start));
+  const end = latest(group.map((each) => each.end));
   return {
     ...group[0],
     start,

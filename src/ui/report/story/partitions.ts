@@ -1,10 +1,12 @@
 /** Finds nodes that were running but could not reach each other. */
 import { type Absence, CLOSE_MS_MAX, type LostLink } from "./absences";
 import type { Fault } from "./faults";
-import { lastContact, subjectOf, type Tenure } from "./leaders";
+import { lastContact } from "./last-commit";
+import { subjectOf, type Tenure } from "./leaders";
 import {
   ascending,
   cover,
+  earliest,
   formatLength,
   formatMoment,
   formatUpperBound,
@@ -12,7 +14,6 @@ import {
   instant,
   type Moment,
   NEVER,
-  nth,
   onsetOf,
   overlaps,
   type Period,
@@ -116,7 +117,7 @@ function unheardLeaders({ records, tenures }: Contacts): readonly Break[] {
         return [];
       // A node that is cut off together with its leader hears it until that one steps down.
       const followed = tenures.find(({ term }) => term === first.term);
-      const start = nth([lastContact(first), followed?.stop ?? NEVER], 1);
+      const start = earliest([lastContact(first), followed?.stop ?? NEVER]);
       const facts = { isFromLeader: true, hasReopened: left !== null };
       return [{ node, peer: tenure.leader, start, fromMs: start.atMs, toMs, ...facts }];
     }),
@@ -141,10 +142,7 @@ function describeBreaks(breaks: readonly Break[], contacts: Contacts): readonly 
   );
   if (worst === undefined) return [];
   const { id, isolations, own, peers } = worst;
-  const start = nth(
-    (isolations.length > 0 ? isolations : own).map((each) => each.start),
-    1,
-  );
+  const start = earliest((isolations.length > 0 ? isolations : own).map((each) => each.start));
   const period = { fromMs: start.atMs, toMs: cover(own).toMs };
   const { subject } = subjectOf(records, tenures, [{ node: id, start }]);
   const others = own.every(({ isFromLeader }) => isFromLeader)

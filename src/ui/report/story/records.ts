@@ -41,7 +41,10 @@ export interface Membership {
   readonly learners: readonly number[];
 }
 
-/** A recovery can go back to an index that the lost nodes have used. */
+/**
+ * Orders memberships from oldest to newest. The number of recoveries counts before the log index,
+ * because a recovery can go back to an index that the lost nodes have used.
+ */
 export const byPosition = (a: Membership, b: Membership): number =>
   a.history - b.history || a.index - b.index;
 
