@@ -1,8 +1,12 @@
 /**
- * Returns the first rank in [low, high) that fails the test, or `high`. All ranks that pass must
- * come first. Both ends are tried before the binary search, because the result is often there.
+ * Binary search. Returns the first index in [low, high) that fails the test, or `high` if all pass.
+ * All indexes that pass must come first.
+ *
+ *     const sorted = [10, 20, 30, 40];
+ *     bisect(0, sorted.length, (index) => sorted[index] < 25); // 2
  */
-export function bisect(low: number, high: number, test: (rank: number) => boolean): number {
+export function bisect(low: number, high: number, test: (index: number) => boolean): number {
+  // The result is often at one of the ends.
   if (low === high || !test(low)) return low;
   if (test(high - 1)) return high;
   let [passing, failing] = [low, high - 1];

@@ -55,7 +55,10 @@ export class Conditions {
   #committingSinceMs = 0;
   /** Whether writes have begun to wait since the last commit, and still do. */
   #isWaiting = false;
-  /** The previous sample's count, or null if its diagnosis already explained any rejections. */
+  /**
+   * How many writes had failed with `out_of_space` at the previous sample. Null if that sample
+   * found writes blocked, which already explains any rejections that follow.
+   */
   #spaceRejections: number | null = null;
   #quotaRejection: QuotaRejection | null = null;
 

@@ -1,14 +1,16 @@
 /**
- * A supervisor's Unix socket, which is `dev-N.sock` in the data folder. Some folders cannot hold a
- * socket, such as a Windows drive in WSL or a shared folder of a virtual machine. The socket is
- * then in a temporary folder, and `dev-N.sock` is a file with its path, because these file systems
- * may lack symbolic links too.
+ * Creates and finds the Unix socket on which the supervisor of a local development node receives
+ * commands. Ordinarily, the socket is `dev-N.sock` in the data folder.
+ *
+ * Some folders cannot hold a socket, such as a Windows drive in WSL or a shared folder of a virtual
+ * machine. The socket is then in a temporary folder, and `dev-N.sock` is a regular file with its
+ * path, because these file systems may lack symbolic links too.
  */
 import { existsSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, relative, resolve } from "node:path";
 
-/** Returns the shorter spelling of the socket's path, because such paths have a length limit. */
+/** Returns the socket's path, relative if that is shorter, because its length is limited. */
 export function socketPath(data: string, founder: number): string {
   const path = join(data, `dev-${founder}.sock`);
   return relative("", path).length < path.length ? relative("", path) : path;

@@ -1,9 +1,14 @@
 /**
- * Finds callers whose account exists only in the tables that a restarted node has not applied yet,
- * such as the administrator that `auth enable` creates. See `PendingAccess`.
+ * Identifies callers while a restarted node replays its log. Until the replay is complete, the node
+ * also enforces the account tables that it has not applied yet (see `PendingAccess`). For example:
  *
- * Such a table may be replaced, and its IDs reused. So these callers stay without an account, and
- * each table has its own cache of verified passwords.
+ * 1. `auth enable` has created an administrator at log index 900, and the node restarts.
+ * 2. The administrator sends a request when the replay is at index 500, where no account exists.
+ * 3. The pending table of index 900 requires an account. `find` looks up the credentials in that
+ *    table, so the request is not rejected as anonymous.
+ *
+ * A pending table may never be committed, and another table may reuse its account IDs. So the
+ * caller's ID remains `NO_ACCOUNT`, and each table has its own cache of verified passwords.
  */
 import type { NodeHandle } from "../../../actors/node-handle";
 import type { AccessTable, Principal } from "../../../model/access";
@@ -11,7 +16,8 @@ import type { Login } from "../../../model/service-request";
 import type { PasswordChecker } from "./password-checker";
 import { findLogins, hashToken, readLogin } from "./secrets";
 
-type Token = string | null | undefined;
+/** A token, an encoded login (a name and a password), or the name in a client certificate. */
+type Credential = string | null | undefined;
 
 /** A login, and the account of one table that it names. */
 interface Candidate {
@@ -28,32 +34,33 @@ export class PendingAccounts {
     private readonly createChecker: () => PasswordChecker,
   ) {}
 
-  /** A password counts only after `checkLogin`. */
-  find(table: AccessTable, token: Token, certificate: Token): Principal | undefined {
+  /** Returns the caller's account in `table`. A password matches only after `checkLogin`. */
+  find(table: AccessTable, token: Credential, certificate: Credential): Principal | undefined {
     if (!token) return certificate ? table.withCertificate(certificate) : undefined;
-    return (
-      this.#candidates(table, token).find(isCorrect)?.account ?? table.withToken(hashToken(token))
-    );
+    const verifiedLogin = this.#candidates(table, token).find(isCorrect);
+    return verifiedLogin?.account ?? table.withToken(hashToken(token));
   }
 
-  hasUncheckedLogin(token: Token): boolean {
+  /** Whether `token` contains a password that `checkLogin` has yet to verify. */
+  hasUncheckedLogin(token: Credential): boolean {
     return this.node.pendingAccess.length > 0 && this.#unchecked(token).length > 0;
   }
 
-  /** Throws `overloaded`. */
-  async checkLogin(token: Token): Promise<void> {
+  /** Verifies a password for each pending table, and caches the results. Throws `overloaded`. */
+  async checkLogin(token: Credential): Promise<void> {
     for (const { account, login, passwords } of this.#unchecked(token)) {
       await passwords.check(login, account);
     }
   }
 
-  #unchecked(token: Token): readonly Candidate[] {
+  #unchecked(token: Credential): readonly Candidate[] {
     return this.node.pendingAccess
       .flatMap((table) => this.#candidates(table, token))
-      .filter((one) => !isCorrect(one) && !one.passwords.isKnownWrong(one.login, one.account));
+      .filter((one) => !isCorrect(one) && !isWrong(one));
   }
 
-  #candidates(table: AccessTable, token: Token): readonly Candidate[] {
+  /** Returns the accounts that a login can mean. A colon in a name can make it ambiguous. */
+  #candidates(table: AccessTable, token: Credential): readonly Candidate[] {
     const sent = readLogin(token);
     if (sent === null) return [];
     const passwords = this.#checkers.get(table) ?? this.createChecker();
@@ -67,3 +74,6 @@ export class PendingAccounts {
 
 const isCorrect = ({ account, login, passwords }: Candidate): boolean =>
   passwords.isKnownCorrect(login, account);
+
+const isWrong = ({ account, login, passwords }: Candidate): boolean =>
+  passwords.isKnownWrong(login, account);

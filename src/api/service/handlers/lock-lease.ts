@@ -1,6 +1,21 @@
 /**
- * The lease of one lock request. Either the client passes a lease and renews it itself, or the
- * request grants one, and renews it until the client has its ID.
+ * The lease of one lock request. The request's entry, its key in the lock's queue, is attached to
+ * this lease, so the lock is released when its holder dies.
+ *
+ * | the client sends | the lease is             | during the wait, it is renewed by |
+ * |------------------|--------------------------|-----------------------------------|
+ * | a TTL            | granted by this request  | this request                      |
+ * | a lease ID       | the client's own         | the client                        |
+ *
+ * The client's own lease may have expired, so the request checks it once, and learns its TTL.
+ * `LockAttempt` calls `checkBeforeEntry` and then `checkAlongsideEntry`, and one of them does that:
+ *
+ * | the request                         | check                                              |
+ * |-------------------------------------|----------------------------------------------------|
+ * | by default                          | a renewal before the entry is written              |
+ * | has an idempotency key              | a renewal alongside that write, to save a commit   |
+ * | has `isRenewalOptional` (etcd API)  | the same, but a temporary failure is ignored       |
+ * | continues an earlier request's wait | a read beforehand, so that it needs no write       |
  */
 import { RequestError } from "../../../model/errors";
 import type { LockRequest } from "../../../model/service-request";
@@ -25,7 +40,7 @@ export class LockLease {
     this.#ttlMs = ttlMs;
   }
 
-  /** Grants a lease unless the client has passed one. Retries with one key get the same lease. */
+  /** Uses the client's lease, or grants one. Retries with an idempotency key get the same lease. */
   static async of(caller: Caller, request: LockRequest): Promise<LockLease> {
     const { lease } = request;
     if ("id" in lease) {
@@ -57,21 +72,24 @@ export class LockLease {
     return this.isGranted && this.#ttlMs !== null ? this.#ttlMs / 3 : Number.POSITIVE_INFINITY;
   }
 
-  /** Checks the client's lease before the entry is written, unless both can share a commit. */
   async checkBeforeEntry(): Promise<void> {
     if (this.isGranted) return;
-    if (this.#request.queuedToken !== undefined) await this.#read();
+    const continuesWait = this.#request.queuedToken !== undefined;
+    if (continuesWait) await this.#read();
     else if (!this.mayOverlapRenewal) await this.renew({ isUrgent: true });
   }
 
-  /** Renews a lease that is still unchecked. An optional renewal may fail temporarily. */
   async checkAlongsideEntry(): Promise<void> {
-    if (this.#ttlMs !== null) return;
+    const isChecked = this.#ttlMs !== null;
+    if (isChecked) return;
     try {
       await this.renew({ isUrgent: true });
     } catch (error) {
-      if (!this.#request.isRenewalOptional || !(error instanceof RequestError)) throw error;
-      if (error.code === "lease_not_found" || isFinalLockError(error)) throw error;
+      const isTemporary =
+        error instanceof RequestError &&
+        error.code !== "lease_not_found" &&
+        !isFinalLockError(error);
+      if (!isTemporary || !this.#request.isRenewalOptional) throw error;
     }
   }
 
@@ -89,14 +107,14 @@ export class LockLease {
   }
 
   /**
-   * A failed renewal must not withdraw an entry that a retry may already have won with. So it
-   * shares the entry's commit only if the request has an idempotency key, or can do without it.
+   * Whether the renewal may run alongside the write of the entry. By default it may not: if it
+   * failed, the request would delete an entry with which a retry may already hold the lock. With an
+   * idempotency key, a failed request leaves its entry; with an optional renewal, it continues.
    */
   private get mayOverlapRenewal(): boolean {
     return this.#request.idempotencyKey !== null || this.#request.isRenewalOptional === true;
   }
 
-  /** A continued wait only reads its lease, so that it needs no write. */
   async #read(): Promise<void> {
     const read = { kind: "lease", consistency: "linearizable", keysMax: 0 } as const;
     const { release, ttlMs } = await this.#caller.run({ ...read, lease: this.id });

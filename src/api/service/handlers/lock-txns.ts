@@ -1,4 +1,14 @@
-/** The transactions with which a lock request changes its entry. See `lock-attempt.ts`. */
+/**
+ * The transactions with which a lock request (`lock-attempt.ts`) changes its entry. An entry is the
+ * key `NAME/LEASE`, and its create revision is its fencing token. The entries of one name form the
+ * lock's queue, in which the oldest holds the lock:
+ *
+ *     job/1f   created at revision 40   holds the lock, with token 40
+ *     job/2a   created at revision 43   waits for its predecessor, job/1f
+ *
+ * An ordinary request needs only `createTxn`. The others let a failed request leave the queue
+ * without deleting an entry with which its retry holds the lock.
+ */
 import type { LockEntry, LockRequest } from "../../../model/service-request";
 import type { Compare, Operation, Txn } from "../../../model/txn";
 import { type Key, type LeaseId, NO_LEASE, type Revision } from "../../../model/types";
@@ -18,9 +28,24 @@ const deleteIf = (key: Key, compares: readonly Compare[]): Txn => ({
   failure: [],
 });
 
+/** The test for an empty queue. Keys without a lease are data, and never hold a lock. */
+const HAS_NO_LEASED_KEYS = { target: "lease", operand: NO_LEASE } as const;
+
 /**
- * Succeeds if the entry was absent, and its nested transaction if the queue was empty too. A
- * request that does not wait creates its entry only in an empty queue.
+ * The stricter test of earlier releases. A transaction with an idempotency key must keep it, or a
+ * retry during an upgrade fails with `idempotency_mismatch`. A false "not empty" is harmless,
+ * because such a request puts its entry in either case, and then reads the queue.
+ */
+const HAS_NO_KEYS = { target: "create", operand: 0 } as const;
+
+/**
+ * Adds the entry to the queue, with one transaction nested in another:
+ *
+ *     if the entry does not exist:
+ *       if the queue is empty:       put the entry, which now holds the lock
+ *       else if the request waits:   put the entry
+ *
+ * `isShared` means that retries send this transaction under the same idempotency key.
  */
 export function createTxn(
   { name, value, waitMs }: LockRequest,
@@ -28,12 +53,7 @@ export function createTxn(
   { isShared }: { readonly isShared: boolean },
 ): Txn {
   const put: Operation = { op: "put", key, value, lease, wantsPrevious: false };
-  // Keys without a lease are data, and never hold a lock. A transaction that retries share must be
-  // identical in all releases, or a retry during an upgrade fails with `idempotency_mismatch`. Its
-  // stricter comparison is harmless: both branches put the key, and the queue is then read.
-  const isEmpty = isShared
-    ? ({ target: "create", operand: 0 } as const)
-    : ({ target: "lease", operand: NO_LEASE } as const);
+  const isEmpty = isShared ? HAS_NO_KEYS : HAS_NO_LEASED_KEYS;
   const ifEmpty: Txn = {
     compares: [{ ...spanOfLock(name), ...isEmpty, relation: "equal" }],
     success: [put],
@@ -46,7 +66,10 @@ export function createTxn(
   };
 }
 
-/** Raises the version of the entry, and keeps its value, its lease and its token. */
+/**
+ * Raises the version of the entry, and keeps its value, its lease and its token. A retry does this
+ * when it takes the lock, so that the first attempt's `deleteUnchangedTxn` fails.
+ */
 export const rewriteTxn = ({ key, token }: LockEntry, lease: LeaseId): Txn => ({
   compares: [equals(key, "create", token), equals(key, "lease", lease)],
   success: [{ op: "put", key, value: null, lease: null, wantsPrevious: false }],
