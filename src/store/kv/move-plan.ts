@@ -1,9 +1,18 @@
 /**
- * Selects the keys that the moves of a transaction take. Like a condition, the selection reads only
- * the state before the transaction. So the cached result needs no list of keys: a node that
- * computes the results repeats the selection on the history.
+ * Selects the keys that the moves of a transaction take. A move renames the first `limit` keys of a
+ * range, which is how a worker claims jobs. With the prefix `ready/`, `strip: 1`, `to: "active/"`,
+ * `lookup: "jobs/"` and `limit: 1`:
  *
- * A move never overwrites or loses a key, and never fails. It skips a key that it cannot take.
+ *     key          new name    lookup    plan
+ *     ready/1/a    active/a    jobs/a    skipped, because jobs/a does not exist
+ *     ready/2/b    active/b    jobs/b    moved, and jobs/b is returned with it
+ *     ready/3/c                          `next`, because the limit is reached
+ *
+ * A move never overwrites or loses a key, and never fails. It also skips a key if the new name is
+ * taken, if the key has a lease or a value other than `where`, or if another operation writes it.
+ *
+ * Like a condition, the selection reads only the state before the transaction. So the cached result
+ * needs no list of keys: a node that computes the results repeats the selection on the history.
  */
 
 import type { Sliced } from "../../base/sliced";
@@ -14,10 +23,9 @@ import type { MoveOperation, Operation } from "../../model/txn";
 import { valueBytes } from "../../model/txn-summary";
 import { type Key, NO_LEASE, type Revision } from "../../model/types";
 import type { ItemFields } from "./item-bytes";
-import { NO_SLOT } from "./item-memory";
 import type { KeyId } from "./key-index";
 import type { KvState } from "./kv-state";
-import { versionAt } from "./reads";
+import { openLive, versionAt } from "./reads";
 
 export interface KeyMove {
   readonly from: Key;
@@ -49,7 +57,7 @@ export class MovePlanner {
   /** What the other operations may write, and the keys of the moves so far. */
   readonly #written = new SpanSet();
   /** The size of the results so far. */
-  #bytes = 0;
+  #resultBytes = 0;
 
   constructor(state: KvState, before: Revision, steps: readonly Operation[]) {
     this.#state = state;
@@ -67,16 +75,22 @@ export class MovePlanner {
     const newValueBytes = value === null ? null : valueBytes(value);
     let skips = 0;
     for (const [from, id] of this.#state.versions.live(operation, this.#before)) {
+      // Long keys take more work, so they also count more toward the limit of skips.
       const units = 1 + ((from.length + comparedBytes) >> 10);
-      if (this.#read(from, id) !== null) {
-        if (moves.length >= limit || skips >= MOVE_SKIPS_MAX) {
-          return { moves, next: from };
-        }
-        const move = nameMove(operation, from);
-        const bytes = move === null ? null : this.#measure(move, id, where, newValueBytes);
-        if (move === null || bytes === null) skips += units;
-        else if (this.#reserve(move, bytes)) moves.push(move);
-        else return { moves, next: from };
+      const exists = this.#read(from, id) !== null;
+      if (!exists) {
+        yield units;
+        continue;
+      }
+      if (moves.length >= limit || skips >= MOVE_SKIPS_MAX) return { moves, next: from };
+      const move = nameMove(operation, from);
+      const bytes = move === null ? null : this.#measureIfMovable(move, id, where, newValueBytes);
+      if (move === null || bytes === null) {
+        skips += units;
+      } else {
+        if (!this.#hasSpaceFor(bytes)) return { moves, next: from };
+        this.#reserve(move, bytes);
+        moves.push(move);
       }
       yield units;
     }
@@ -89,7 +103,7 @@ export class MovePlanner {
   }
 
   /** Returns the size of a move's result, or null if the key must be skipped. */
-  #measure(
+  #measureIfMovable(
     { from, lookup, to }: KeyMove,
     id: KeyId,
     where: Uint8Array | null,
@@ -107,19 +121,19 @@ export class MovePlanner {
     return found === null ? null : bytes + found.byteLength;
   }
 
-  /** Returns false if the results would become too large. The first key always fits. */
-  #reserve({ from, to }: KeyMove, bytes: number): boolean {
-    if (this.#bytes > 0 && this.#bytes + bytes > MOVE_BYTES_MAX) return false;
-    this.#bytes += bytes;
+  /** Whether the results stay within their size limit. The first key always fits. */
+  #hasSpaceFor(bytes: number): boolean {
+    return this.#resultBytes === 0 || this.#resultBytes + bytes <= MOVE_BYTES_MAX;
+  }
+
+  #reserve({ from, to }: KeyMove, bytes: number): void {
+    this.#resultBytes += bytes;
     for (const key of [from, to]) this.#written.add({ key, end: null });
-    return true;
   }
 
   /** The fields are valid until the next read. */
   #read(key: Key, id = this.#state.versions.idOf(key)): ItemFields | null {
-    const slot = versionAt(this.#state, key, id, this.#before);
-    const item = slot === NO_SLOT ? null : this.#state.versions.open(slot);
-    return item === null || item.isTombstone ? null : item;
+    return openLive(this.#state, versionAt(this.#state, key, id, this.#before));
   }
 }
 

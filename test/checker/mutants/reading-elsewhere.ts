@@ -1,5 +1,6 @@
 import { type Revision, revision } from "../../../src/model/types";
-import { StepReader, type TxnDecision } from "../../../src/store/kv/txn-results";
+import { StepReader } from "../../../src/store/kv/step-reader";
+import type { TxnDecision } from "../../../src/store/kv/txn-path";
 import { type Mutant, replace } from "./mutant";
 
 /** Makes transactions read at the wrong revision. */

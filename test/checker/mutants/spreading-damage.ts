@@ -1,6 +1,6 @@
 /** Bugs by which the damage of one node harms the others. */
 import { AssertionError } from "../../../src/base/assert";
-import { ResultMismatchError, StepReader } from "../../../src/store/kv/txn-results";
+import { ResultMismatchError, StepReader } from "../../../src/store/kv/step-reader";
 import { RunningChecksum } from "../../../src/store/snapshots/running-checksum";
 import { corruptCompared } from "../actions/corrupt-compared";
 import { rotNewestSnapshot } from "../actions/rot-snapshot";
