@@ -1,4 +1,8 @@
-/** The empty file that keeps a node from starting after the cluster has left its history. */
+/**
+ * The empty file that keeps a node from starting once it has committed writes that its cluster
+ * lacks. Such a fork arises if the other nodes' disks are rolled back, and they continue without
+ * those writes. This node may have the only copy, so an operator must choose which history to keep.
+ */
 import { FatalError } from "../../model/errors";
 import type { FileSystem } from "../ports";
 import { createMarker, recoverCommand, removeMarker } from "./data-files";

@@ -1,4 +1,11 @@
-/** Writes the markers with which a running node keeps its next start from serving wrong data. */
+/**
+ * A marker is a file whose presence changes the next start. A running node writes one just before
+ * it stops, so that a restart does not serve wrong data:
+ *
+ *     method         the node has found that                   the next start
+ *     markCorrupt    its state differs from the majority's     discards the state and the log
+ *     markForked     it has writes that the cluster lacks      fails until an operator decides
+ */
 import type { FatalError } from "../../model/errors";
 import { type FileSystem, NoSpaceError } from "../ports";
 import {

@@ -17,11 +17,14 @@ interface Batch {
 
 /**
  * Wraps a log with an in-memory cache of the newest entries, so that they can be replicated and
- * applied without reading the disk.
+ * applied without reading the disk. It also buffers the entries that a full disk has refused:
  *
- * It also buffers entries while the disk is full, and writes them in order once there is space.
- * They are not reported as durable until then. Callers check `isFull` before appending, which keeps
- * this buffer small.
+ *     on disk     1 2 3 4 5 6
+ *     recent            4 5 6 7 8      a read of 2 to 8 takes only 2 and 3 from the disk
+ *     buffered                7 8      empty unless the disk is full
+ *
+ * Buffered entries are written in order once there is space, and are not reported as durable until
+ * then. Callers check `isFull` before appending, which keeps the buffer small.
  */
 export class BufferingLog implements LogStore {
   readonly #log: LogStore;
@@ -29,7 +32,7 @@ export class BufferingLog implements LogStore {
   /** A contiguous suffix of the log. It includes all buffered entries. */
   readonly #recent: LogEntry[] = [];
   #recentBytes = 0;
-  #waiting: readonly Batch[] = [];
+  #buffered: readonly Batch[] = [];
 
   constructor(log: LogStore, { recentBytesMax }: Partial<StoreLimits> = {}) {
     this.#log = log;
@@ -37,7 +40,7 @@ export class BufferingLog implements LogStore {
   }
 
   get isFull(): boolean {
-    return this.#waiting.length > 0;
+    return this.#buffered.length > 0;
   }
   get hasFreeSpace(): boolean {
     return !this.isFull && this.#log.hasFreeSpace;
@@ -47,8 +50,8 @@ export class BufferingLog implements LogStore {
   }
   /** Invariant: it is below every buffered entry, even one that replaces a durable entry. */
   get durableIndex(): LogIndex {
-    const waiting = this.#waiting.map(({ entries }) => (entries[0]?.index ?? 0) - 1);
-    return logIndex(Math.min(this.#log.durableIndex, ...waiting));
+    const indexesBefore = this.#buffered.map(({ entries }) => (entries[0]?.index ?? 0) - 1);
+    return logIndex(Math.min(this.#log.durableIndex, ...indexesBefore));
   }
 
   append(entries: readonly LogEntry[], options: AppendOptions): void {
@@ -59,12 +62,17 @@ export class BufferingLog implements LogStore {
 
   read(first: LogIndex, last: LogIndex, bytesMax: number): readonly LogEntry[] {
     assert(last <= this.lastIndex, "a range ends within the log");
-    const start = this.#recent[0]?.index ?? indexPlus(this.#log.lastIndex, 1);
-    const recent = this.#recent.slice(Math.max(0, first - start), Math.max(0, last - start + 1));
-    if (first >= start)
-      return this.#recentBytes > bytesMax ? takeUpToBytes(recent, bytesMax) : recent;
-    const older = this.#log.read(first, logIndex(Math.min(last, start - 1)), bytesMax);
-    const reachedByteLimit = first + older.length < start;
+    const firstRecent = this.#recent[0]?.index ?? indexPlus(this.#log.lastIndex, 1);
+    const recent = this.#recent.slice(
+      Math.max(0, first - firstRecent),
+      Math.max(0, last - firstRecent + 1),
+    );
+    if (first >= firstRecent) {
+      const mayExceedLimit = this.#recentBytes > bytesMax;
+      return mayExceedLimit ? takeUpToBytes(recent, bytesMax) : recent;
+    }
+    const older = this.#log.read(first, logIndex(Math.min(last, firstRecent - 1)), bytesMax);
+    const reachedByteLimit = first + older.length < firstRecent;
     return reachedByteLimit ? older : takeUpToBytes([...older, ...recent], bytesMax);
   }
 
@@ -104,26 +112,27 @@ export class BufferingLog implements LogStore {
 
   /** Also drops the buffered entries, because the snapshot replaces the log that they extend. */
   reset(last: { readonly index: LogIndex; readonly term: Term }): void {
-    this.#waiting = [];
+    this.#buffered = [];
     this.#recent.length = 0;
     this.#log.reset(last);
   }
 
   restoreReserve(): void {
-    this.#writeWaiting();
+    this.#writeBuffered();
     // Buffered entries have priority, because the reserve might take the space that they need.
     if (!this.isFull) this.#log.restoreReserve();
   }
 
   #buffer(batch: Batch): void {
     assert((batch.entries[0]?.index ?? 0) <= this.lastIndex + 1, "an append leaves no gap");
-    this.#waiting = [...this.#waiting, batch];
-    if (this.#waiting.length > 1) this.#writeWaiting();
+    this.#buffered = [...this.#buffered, batch];
+    // The disk has only just refused a first batch, but may have space by the time of a later one.
+    if (this.#buffered.length > 1) this.#writeBuffered();
   }
 
-  #writeWaiting(): void {
-    const left = this.#waiting.findIndex((batch) => !this.#tryWrite(batch));
-    this.#waiting = left === -1 ? [] : this.#waiting.slice(left);
+  #writeBuffered(): void {
+    const firstRefused = this.#buffered.findIndex((batch) => !this.#tryWrite(batch));
+    this.#buffered = firstRefused === -1 ? [] : this.#buffered.slice(firstRefused);
   }
 
   /** Writes a batch. Returns false if the disk is full. */
@@ -146,8 +155,9 @@ export class BufferingLog implements LogStore {
       this.#recent.length = 0;
       this.#recentBytes = 0;
     }
-    const start = this.#recent[0]?.index ?? Number.POSITIVE_INFINITY;
-    this.#recent.length = Math.max(0, (entries[0]?.index ?? 0) - start);
+    const firstRecent = this.#recent[0]?.index ?? Number.POSITIVE_INFINITY;
+    const firstNew = entries[0]?.index ?? 0;
+    this.#recent.length = Math.max(0, firstNew - firstRecent);
     for (const entry of entries) {
       this.#recent.push(entry);
       this.#recentBytes += entry.record.length;

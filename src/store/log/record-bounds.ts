@@ -1,6 +1,16 @@
 /**
- * Finds the end of a damaged record. Its length field alone proves nothing, because the checksum
- * does not cover it, and a wrong length could lead into a value that imitates records.
+ * Finds the end of a damaged record, so that a reader can continue after it. Three parts of a
+ * record show where it ends, and two of them must agree:
+ *
+ *     [stated length] [checksum] [payload, whose contents imply a length]
+ *
+ *     damaged part          proof of the end
+ *     a value               the stated and the implied length are equal
+ *     the stated length     the checksum matches at the implied length
+ *     the implied length    the checksum matches at the stated length, after a correction
+ *
+ * The stated length alone proves nothing, because the checksum does not cover it, and a wrong
+ * length could lead into a value that imitates records.
  */
 import { crc32 } from "../../base/crc32";
 import { ByteReader, MalformedError, viewOf } from "../../codec/byte-reader";
@@ -16,10 +26,7 @@ const BODY_OFFSET = COMMAND_LENGTH_OFFSET - 1;
 /** The search for one wrong byte takes quadratic time. Commands do not need it. */
 const SEARCHED_BYTES_MAX = 2048;
 
-/**
- * Returns the end of the record at `offset` if two of these agree on it: its length field, the
- * length of its body, and its checksum. Otherwise it returns null.
- */
+/** Returns the end of the record at `offset`, or null if there is no proof of it. */
 export function proveRecordEnd(reader: ByteReader, offset: number): number | null {
   const start = offset + RECORD_HEADER_BYTES;
   const rest = reader.bytes.subarray(start);

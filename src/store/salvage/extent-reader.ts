@@ -10,16 +10,19 @@ const ENTRIES_PER_SLICE = 256;
 /** Yields the entries in slices. Throws `data_unreadable` if one is no longer intact. */
 export function* readEntries(step: Step): Generator<readonly LogEntry[], void> {
   const { end, file, firstIndex, offsets } = step.extent;
-  const stop = step.lastIndex - firstIndex + 1;
-  for (let first = step.firstIndex - firstIndex; first < stop; first += ENTRIES_PER_SLICE) {
-    const slice = offsets.slice(first, Math.min(first + ENTRIES_PER_SLICE, stop));
-    const [start = end] = slice;
-    const bytes = file.directory.readFile(file.name, start, offsets[first + slice.length] ?? end);
+  // These are positions in `offsets`, whose first element belongs to entry `firstIndex`.
+  const from = step.firstIndex - firstIndex;
+  const to = step.lastIndex - firstIndex + 1;
+  for (let at = from; at < to; at += ENTRIES_PER_SLICE) {
+    const slice = offsets.slice(at, Math.min(at + ENTRIES_PER_SLICE, to));
+    const startOffset = slice[0] ?? end;
+    const endOffset = offsets[at + slice.length] ?? end;
+    const bytes = file.directory.readFile(file.name, startOffset, endOffset);
     const reader = new ByteReader("log", bytes);
-    if (slice.some((offset) => reader.checkRecord(offset - start) !== "intact")) {
+    if (slice.some((offset) => reader.checkRecord(offset - startOffset) !== "intact")) {
       const cause = `${pathOf(step.extent)} reads differently each time`;
       throw new StartupError("data_unreadable", `${cause}: salvage a copy on a healthy disk`);
     }
-    yield slice.map((offset) => decodeEntryAt(reader, offset - start));
+    yield slice.map((offset) => decodeEntryAt(reader, offset - startOffset));
   }
 }

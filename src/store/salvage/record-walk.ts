@@ -17,13 +17,13 @@
 import type { ByteReader } from "../../codec/byte-reader";
 import type { Term } from "../../model/types";
 import { confirmRecordEnd, proveRecordEnd } from "../log/record-bounds";
-import { entryAt } from "../log/replayed-log";
 import {
   BATCH_HEADER_BYTES,
   type BatchHeader,
   FIRST_BATCH_OFFSET,
   readBatchHeader,
 } from "../log/segment-format";
+import { entryAt } from "../log/segment-replay";
 
 /** The location of an entry in its segment. */
 export interface ScannedEntry {
@@ -147,15 +147,24 @@ abstract class RecordWalk {
 
   #skipRecord(): boolean {
     this.#noteFlaw({ isMisplaced: false });
-    const { offset, openBatch } = this;
-    const end = openBatch === null ? this.findHeaderEnd() : this.findRecordEnd();
+    const { openBatch } = this;
+    return openBatch === null ? this.#skipHeader() : this.#skipWithin(openBatch);
+  }
+
+  #skipHeader(): boolean {
+    const end = this.findHeaderEnd();
     if (end === null) return false;
-    this.offset = end;
-    this.isAfterDamage = true;
-    if (openBatch === null) {
-      this.#beginBatch(this.nextNumber, null);
-      return true;
-    }
+    this.#passDamage(end);
+    this.#beginBatch(this.nextNumber, null);
+    return true;
+  }
+
+  /** The record is the batch's next entry, unless a damaged header has left that uncertain. */
+  #skipWithin(openBatch: ScannedBatch): boolean {
+    const { offset } = this;
+    const end = this.findRecordEnd();
+    if (end === null) return false;
+    this.#passDamage(end);
     const index = nextIndexOf(openBatch);
     const mayBeHeader = openBatch.header === null && end - offset === BATCH_HEADER_BYTES;
     if (index === null || mayBeHeader) {
@@ -164,6 +173,11 @@ abstract class RecordWalk {
     }
     openBatch.entries.push({ index, term: null, checksum: 0, offset, end });
     return true;
+  }
+
+  #passDamage(end: number): void {
+    this.offset = end;
+    this.isAfterDamage = true;
   }
 
   #noteFlaw({ isMisplaced }: Pick<Flaw, "isMisplaced">): void {

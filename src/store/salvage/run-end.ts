@@ -1,5 +1,7 @@
 /**
- * Decides whether damage has stopped a search's walk. If not, it was reading a log inside a value.
+ * After a destroyed block, a salvage searches for runs of adjacent records (`segment-scan.ts`). A
+ * run may be a part of the log, or only a log file that a client has stored as a value. Its end
+ * shows which: in the middle of a segment, only further damage can stop a real run.
  *
  *     what follows its last intact record       stopped by damage?
  *     [ent|xxxxxxxx    a damaged record         yes
@@ -26,8 +28,9 @@ export function endsInDamage(walk: SearchWalk, reader: ByteReader): boolean {
   const isFileCut = offset + BATCH_HEADER_BYTES > reader.bytes.length;
   if (isAfterDamage || isFileCut) return true;
   const nextRecord = findRecordStart(reader, offset, offset + SECTOR_BYTES - RECORD_HEADER_BYTES);
-  if (nextRecord !== null) return nextRecord === offset && !lastFlaw?.isMisplaced;
-  return isAtLostSector(reader, offset);
+  if (nextRecord === null) return isAtLostSector(reader, offset);
+  const isUnrelatedRecord = nextRecord !== offset || lastFlaw?.isMisplaced === true;
+  return !isUnrelatedRecord;
 }
 
 /** Whether a destroyed sector can explain that no record is recognizable at `offset`. */
@@ -35,8 +38,10 @@ function isAtLostSector(reader: ByteReader, offset: number): boolean {
   const sectorStart = offset - (offset % SECTOR_BYTES);
   // This sector may be lost if it begins here, or within zeros that end the previous record.
   if (isZero(reader.bytes.subarray(sectorStart, offset), 0)) return true;
-  // Otherwise, the next sector must have cut the record short, and any surviving length is not 0.
+  // Otherwise the next sector must be lost, with too little of the record before it to recognize.
   const survivingBytes = sectorStart + SECTOR_BYTES - offset;
-  if (survivingBytes < LENGTH_BYTES) return true;
-  return survivingBytes < RECOGNIZED_BYTES && reader.view.getUint32(offset) > 0;
+  if (survivingBytes >= RECOGNIZED_BYTES) return false;
+  // A record begins with its length, which is never 0.
+  const hasWholeLength = survivingBytes >= LENGTH_BYTES;
+  return !hasWholeLength || reader.view.getUint32(offset) > 0;
 }

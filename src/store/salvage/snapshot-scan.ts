@@ -1,4 +1,12 @@
-/** Loads the newest intact snapshot of all directories, and verifies the others. */
+/**
+ * Reads the snapshots of all directories for a salvage, newest first. The first intact one provides
+ * the state. Older ones are only verified, to report their damage and to learn which entries were
+ * committed:
+ *
+ *     snapshot of entry 900, on node a    damaged    reported
+ *     snapshot of entry 800, on node b    intact     loaded
+ *     snapshot of entry 500, on node a    intact     verified
+ */
 import { isZero } from "../../codec/byte-reader";
 import type { ClusterId } from "../../model/types";
 import { KvProjection } from "../kv/kv-projection";
@@ -48,14 +56,14 @@ export function* scanSnapshots(sources: readonly Source[]): Generator<string, Sc
 }
 
 function* verifySnapshot(listed: ListedSnapshot): Generator<string, ScannedSnapshot> {
-  const { snapshot } = yield* loadSnapshot(listed, (loader) => loader.discardState());
+  const { snapshot } = yield* loadSnapshot(listed, { checksumsOnly: true });
   return snapshot;
 }
 
-/** The state is null if the snapshot is damaged. */
+/** The state is null if the snapshot is damaged, and empty with `checksumsOnly`. */
 function* loadSnapshot(
   listed: ListedSnapshot,
-  configure?: (loader: SnapshotLoader) => void,
+  { checksumsOnly = false } = {},
 ): Generator<string, { snapshot: ScannedSnapshot; state: KvProjection | null }> {
   const { lastIndex, lastTerm, name } = listed;
   const { clusterId, directory } = listed.source;
@@ -70,7 +78,7 @@ function* loadSnapshot(
       expected: { lastIndex, lastTerm, ...(clusterId !== null && { clusterId }) },
       makeProjection: () => new KvProjection(),
     });
-    configure?.(loader);
+    if (checksumsOnly) loader.discardState();
     const loaded = yield* runLoader(loader, listed);
     const snapshot = { ...listed, clusterId: loader.head?.clusterId ?? null, committed: null };
     if (loaded === null) return { snapshot, state: null };
@@ -90,13 +98,18 @@ function* runLoader(
   const path = directory.describe(name);
   for (;;) {
     yield path;
+    // The object distinguishes a failed step from one that returns null because more follow.
     const step = directory.tolerate(name, () => ({ loaded: loader.step() }));
     if (step === null) return null;
     if (step.loaded !== null) return step.loaded;
   }
 }
 
-/** Returns the size without the zeros that `dd conv=sync` adds to a copy, at any block size. */
+/**
+ * Returns the size without the zeros that `dd conv=sync` adds to a copy, at any block size. It
+ * skips whole blocks of zeros at the end, and then searches backward for the snapshot's last
+ * record.
+ */
 function measureSnapshot(file: ReadableFile): number {
   let dataEnd = file.size();
   while (dataEnd > BLOCK_BYTES && isZero(file.read(dataEnd - BLOCK_BYTES, BLOCK_BYTES), 0))
