@@ -1,3 +1,7 @@
+/**
+ * Predicts what a command will delete, before it is proposed. The leader uses that to recognize
+ * large commands, and the quota to recognize those that free memory.
+ */
 import type { StoredCommand } from "../../codec/commands";
 import { isDelete } from "../../model/operation-kinds";
 import type { Txn } from "../../model/txn";

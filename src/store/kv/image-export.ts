@@ -1,6 +1,9 @@
 /**
- * Presents the state as a `StoreImage`. It pins the retained revisions instead of copying keys, and
- * holds a few numbers for each key that is older than the history.
+ * Presents the state as a `StoreImage`, the form in which data moves between Balsa and etcd.
+ *
+ * An image lists versions in the order of their revisions: first those that were current when the
+ * retained history begins, and then every change since. The export pins the retained revisions
+ * instead of copying keys, and holds a few numbers for each key that is older than the history.
  */
 import { type Sliced, sortInSlices } from "../../base/sliced";
 import { textOfKey } from "../../model/key";
@@ -22,28 +25,31 @@ export function* exportImage(state: KvState, nowMs: number): Sliced<PinnedImage>
   const { access, currentRevision, lastTimeMs, level, versions } = state;
   const hasHistory = level >= HISTORY_LEVEL;
   const compactedRevision = hasHistory ? state.compactedRevision : currentRevision;
-  const base = hasHistory ? revision(state.eventsFrom - 1) : currentRevision;
-  const pin = versions.pin(base, currentRevision);
-  const events = state.events.range(new ChangeReader(() => state).find(revision(base + 1)));
+  const beforeHistory = hasHistory ? revision(state.eventsFrom - 1) : currentRevision;
+  const pin = versions.pin(beforeHistory, currentRevision);
+  const events = state.events.range(
+    new ChangeReader(() => state).find(revision(beforeHistory + 1)),
+  );
   const granted = state.leases.all();
   const ttlLeases = new TtlLeases(Math.max(nowMs, lastTimeMs));
   for (const lease of granted) yield ttlLeases.addGranted(lease);
   const losses = new KeyLosses();
 
-  const older: Slot[] = [];
+  const initialVersions: Slot[] = [];
   for (const run of versions.runs()) {
     for (const id of run) {
-      const [first, last] = [versions.at(id, base), versions.at(id, currentRevision)];
-      if (first !== NO_SLOT && !versions.open(first).isTombstone) older.push(first);
-      if (last === NO_SLOT) continue;
-      const item = versions.open(last);
+      const initial = versions.at(id, beforeHistory);
+      const current = versions.at(id, currentRevision);
+      if (initial !== NO_SLOT && !versions.open(initial).isTombstone) initialVersions.push(initial);
+      if (current === NO_SLOT) continue;
+      const item = versions.open(current);
       if (!item.isTombstone) losses.count(item, ttlLeases.resolve(item));
     }
     yield run.length;
   }
   const sorted = yield* sortSlots(
     versions,
-    older,
+    initialVersions,
     { sortBy: "mod", isDescending: false },
     Infinity,
   );

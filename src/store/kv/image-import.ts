@@ -1,4 +1,8 @@
-/** Builds a state from a `StoreImage`. The result depends on nothing but the image. */
+/**
+ * Builds a state from a `StoreImage`, the form in which data moves between Balsa and etcd. It
+ * replays the versions in the order of their revisions, and compacts the oldest ones whenever the
+ * history exceeds its limit. The result depends on nothing but the image.
+ */
 import { isUtf8 } from "../../base/bytes";
 import { AccessTable } from "../../model/access";
 import { accessLevel } from "../../model/account";
@@ -20,19 +24,7 @@ export function* importImage(
   historyBytesMax = HISTORY_BYTES_MAX,
 ): Generator<void, KvState> {
   for (const note of image.notes ?? []) warn(note);
-  const state = new KvState(IDEMPOTENCY_LIMITS);
-  state.raiseLevel(Math.max(IMPORT_LEVEL, accessLevel(image.access)));
-  state.lastTimeMs = image.timeMs ?? 0;
-  state.currentRevision = image.compactedRevision;
-  // etcd may have dropped the deletions of the compacted revision, so a watch cannot start there.
-  state.beginHistory();
-  const { accounts, isEnabled, roles = [] } = image.access;
-  if (isEnabled || accounts.length + roles.length > 0)
-    state.setAccess(new AccessTable(logIndex(1), image.access));
-  const grant = (id: LeaseId, ttlMs: number) =>
-    state.setLease({ id, ttlMs, deadlineMs: state.lastTimeMs + ttlMs, owner: null });
-  for (const { id, ttlMs } of image.leases) grant(id, ttlMs);
-
+  const state = createStateWithoutKeys(image);
   const missingLeases = new Set<LeaseId>();
   let count = 0;
   for (const changes of groupByRevision(image.versions())) {
@@ -51,10 +43,28 @@ export function* importImage(
   }
   for (const id of missingLeases) {
     if (state.leases.keysOf(id).size === 0) continue;
-    grant(id, LEASE_TTL_MS_MAX);
+    grant(state, id, LEASE_TTL_MS_MAX);
     warn(`lease ${id.toString(16)} is missing, so its keys do not expire until you revoke it`);
   }
   return state;
+}
+
+function createStateWithoutKeys(image: StoreImage): KvState {
+  const state = new KvState(IDEMPOTENCY_LIMITS);
+  state.raiseLevel(Math.max(IMPORT_LEVEL, accessLevel(image.access)));
+  state.lastTimeMs = image.timeMs ?? 0;
+  state.currentRevision = image.compactedRevision;
+  // etcd may have dropped the deletions of the compacted revision, so a watch cannot start there.
+  state.beginHistory();
+  const { accounts, isEnabled, roles = [] } = image.access;
+  if (isEnabled || accounts.length + roles.length > 0)
+    state.setAccess(new AccessTable(logIndex(1), image.access));
+  for (const { id, ttlMs } of image.leases) grant(state, id, ttlMs);
+  return state;
+}
+
+function grant(state: KvState, id: LeaseId, ttlMs: number): void {
+  state.setLease({ id, ttlMs, deadlineMs: state.lastTimeMs + ttlMs, owner: null });
 }
 
 /** etcd can change a key twice in one revision, and Balsa cannot. The last change counts. */

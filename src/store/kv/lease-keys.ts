@@ -1,4 +1,9 @@
-/** Lists the keys of a lease as of one revision, while later entries attach and detach keys. */
+/**
+ * Lists the keys of a lease as of one revision, while later entries attach and detach keys.
+ *
+ * A lease knows only its current keys. The scan therefore visits those, and then the keys that were
+ * detached meanwhile. It lists a key if its version at the revision has the lease.
+ */
 import { LazySequence, type Sequence } from "../../base/sequence";
 import type { Sliced } from "../../base/sliced";
 import type { Key, LeaseId } from "../../model/types";
@@ -22,7 +27,7 @@ export interface LeaseKeys {
   readonly keys: Sequence<Key>;
 }
 
-/** The view must not have been paused before. */
+/** Its first step must run before another entry is applied, or it could miss a detached key. */
 export function* findLeaseKeys(view: ReadView, query: LeaseKeysQuery): Sliced<LeaseKeys> {
   const { countsSelected, filter, keysMax, lease } = query;
   const { leases, versions } = view.state;

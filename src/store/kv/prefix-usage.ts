@@ -1,12 +1,21 @@
 /**
- * Finds the key prefixes that hold the most memory, in one pass over the index. Keys arrive in
- * order, so only the prefixes of the current key and the largest finished ones are in memory.
+ * Finds the key prefixes that hold the most memory, as `du` does for directories:
+ *
+ *     key             bytes        ranking
+ *     app/jobs/1      300          app/          700
+ *     app/jobs/2      200          app/jobs/     500
+ *     app/settings    200          logs/2027/    400    `logs/` has the same keys; it is left out
+ *     logs/2027/a     400          motd          150    a key without a prefix is listed itself
+ *     motd            150
+ *
+ * It takes one pass over the index. Keys arrive in order, so only the prefixes of the current key
+ * and the largest finished ones are in memory.
  */
 import type { Sliced } from "../../base/sliced";
 import { USAGE_DEPTH_MAX, USAGE_PREFIX_BYTES_MAX } from "../../model/limits";
 import type { KeyRange } from "../../model/rights";
 import { spanOfPrefix } from "../../model/txn";
-import type { Key, Revision } from "../../model/types";
+import type { Key } from "../../model/types";
 import type { KeyUsage, PrefixQuery, PrefixUsage, StateUsage } from "../../model/usage";
 import { NO_DEADLINE } from "./item-bytes";
 import { NO_SLOT } from "./item-memory";
@@ -47,25 +56,29 @@ export function* measurePrefixes(
   const ranking = new PrefixRanking(query);
   const { state } = view;
 
+  /** Adds up the key's versions, newest first. */
   function* addKey(key: Key, id: KeyId): Sliced<void> {
     const tally: Tally = { keys: 0, keyBytes: 0, historyBytes: 0 };
     let slot = versionAt(state, key, id, view.revision);
     for (let count = 1; slot !== NO_SLOT; count++, slot = versions.before(slot)) {
       const { byteLength, deadlineMs, isTombstone, modRevision } = versions.open(slot);
-      if (count === 1 && !isTombstone) {
+      const isCurrent = count === 1 && !isTombstone;
+      // Compaction frees everything before such a version, and also the version if it is a delete.
+      const isCompacted = modRevision < eventsFrom;
+      if (isCurrent) {
         tally.keys = 1;
         tally.keyBytes = byteLength + KEY_BYTES + (deadlineMs === NO_DEADLINE ? 0 : TTL_BYTES);
-      } else if (!isTombstone || modRevision >= eventsFrom) {
+      } else if (!isTombstone || !isCompacted) {
         tally.historyBytes += byteLength + VERSION_BYTES;
       }
-      if (modRevision < eventsFrom) break;
-      if (count % VERSIONS_PER_UNIT === 0 && isPinned(modRevision)) yield 1;
+      if (isCompacted) break;
+      // Any other version may be freed during a pause.
+      const isPinned = modRevision > compactedRevision;
+      if (count % VERSIONS_PER_UNIT === 0 && isPinned) yield 1;
     }
     if (sizeOf(tally) > 0) ranking.add(key, tally);
     yield 1 + (key.length >> 10);
   }
-  /** Any other version may be freed during a pause. */
-  const isPinned = (modRevision: Revision): boolean => modRevision > compactedRevision;
 
   for (const range of query.ranges) {
     const span = overlap(range, spanOfPrefix(query.prefix));
@@ -75,6 +88,7 @@ export function* measurePrefixes(
   return ranking.finish();
 }
 
+/** An empty `end` means that a range has no upper bound. */
 function overlap(one: KeyRange, other: KeyRange): KeyRange | null {
   const { key } = one.key > other.key ? one : other;
   const end = one.end === "" || (other.end !== "" && other.end < one.end) ? other.end : one.end;
@@ -103,7 +117,7 @@ class PrefixRanking {
       if (isSeparator(key.charCodeAt(at))) open.push(openPrefix(key.slice(0, at + 1) as Key));
     }
     addTo(this.#innermost, usage);
-    if (open.length === 0 && this.#isAmongLargest(usage)) this.#rank(cut(key, end), true, usage);
+    if (open.length === 0 && this.#isAmongLargest(usage)) this.#rank(cut(key, end), "key", usage);
   }
 
   finish(): Pick<StateUsage, "prefixes" | "selected"> {
@@ -116,6 +130,7 @@ class PrefixRanking {
     return this.#open.at(-1) ?? this.#root;
   }
 
+  /** Ranks the innermost prefix, which is complete, and adds it to the enclosing one. */
   #close(): void {
     const closed = this.#innermost;
     this.#open.pop();
@@ -124,7 +139,7 @@ class PrefixRanking {
     outer.innerBytesMax = Math.max(outer.innerBytesMax, sizeOf(closed));
     // If a longer prefix has the same keys, it describes them better.
     const isRedundant = closed.innerBytesMax === sizeOf(closed);
-    if (!isRedundant && this.#isAmongLargest(closed)) this.#rank(closed.prefix, false, closed);
+    if (!isRedundant && this.#isAmongLargest(closed)) this.#rank(closed.prefix, "prefix", closed);
   }
 
   #isAmongLargest(usage: KeyUsage): boolean {
@@ -132,7 +147,8 @@ class PrefixRanking {
     return last === undefined || sizeOf(usage) > sizeOf(last);
   }
 
-  #rank(prefix: Key, isKey: boolean, usage: KeyUsage): void {
+  #rank(prefix: Key, kind: "key" | "prefix", usage: KeyUsage): void {
+    const isKey = kind === "key";
     const { historyBytes, keyBytes, keys } = usage;
     const at = this.#largest.findLastIndex((other) => sizeOf(other) >= sizeOf(usage)) + 1;
     this.#largest.splice(at, 0, { prefix, isKey, keys, keyBytes, historyBytes });

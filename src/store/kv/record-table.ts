@@ -56,11 +56,13 @@ export class RecordTable {
     let word = 0;
     while (page[word] === ALL_BITS) word++;
     const bits = page[word] ?? 0;
+    // Isolates the lowest zero bit: 0b1011 gives 0b0100.
     const lowestFree = ~bits & (bits + 1);
     page[word] = bits | lowestFree;
     page[COUNT_AT] = (page[COUNT_AT] ?? 0) + 1;
     if (page[COUNT_AT] === PAGE_RECORDS) available.pop();
-    const record = number * PAGE_RECORDS + word * WORD_BITS + 31 - Math.clz32(lowestFree);
+    const bitIndex = 31 - Math.clz32(lowestFree);
+    const record = number * PAGE_RECORDS + word * WORD_BITS + bitIndex;
     if (record > this.#last) this.#last = record;
     return record;
   }
@@ -77,7 +79,8 @@ export class RecordTable {
     page[COUNT_AT] = count - 1;
     // The receiving page is kept while it is empty, because the next record would recreate it.
     const receiving = this.#available[this.#available.length - 1];
-    if (count === PAGE_RECORDS) {
+    const wasFull = count === PAGE_RECORDS;
+    if (wasFull) {
       this.#available.push(number);
       if (receiving !== undefined) this.#freePageIfEmpty(receiving);
     } else if (number !== receiving) this.#freePageIfEmpty(number);

@@ -1,4 +1,11 @@
-/** Decides whether a write with a session key is new, a retry, or too late. */
+/**
+ * Decides whether a write of a client session is new, a retry, or too late. Its idempotency key is
+ * `<session>.<slot>.<sequence>`, and a slot keeps only its last result. If that has sequence 5:
+ *
+ *     6 or more    a new write
+ *     5            a retry, or a mismatch if the command differs
+ *     4 or less    expired, because its result is gone
+ */
 
 import type { Principal } from "../../model/access";
 import { mayShareLease } from "../../model/access";

@@ -1,4 +1,7 @@
-/** Applies a short command as `TxnApplier` would apply its transaction, in half the time. */
+/**
+ * Applies a short command: the compact form of a plain set or delete of one key, with at most one
+ * condition. `TxnApplier` would have the same effect, but take twice the time.
+ */
 
 import type { ShortCommand, ShortSet } from "../../codec/commands";
 import type { CommandResult } from "../../model/command";

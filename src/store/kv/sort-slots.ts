@@ -1,4 +1,10 @@
-/** Sorts the versions that a range has found. It is a merge sort, because that can pause. */
+/**
+ * Sorts the versions that a range has found. It is a bottom-up merge sort, because that can pause:
+ * each pass merges pairs of sorted runs, of width 1, then 2, then 4.
+ *
+ * Each version is first read once for its rank, the number by which it is sorted: a revision, its
+ * version number, or the first bytes of its value.
+ */
 import { compareBytes } from "../../base/bytes";
 import type { Sliced } from "../../base/sliced";
 import type { Selection } from "../../model/txn";
@@ -24,11 +30,11 @@ export function* sortSlots(
 ): Sliced<Iterable<Slot>> {
   const { length } = slots;
   const order = new Order(versions, slots, selection);
-  let from = new Uint32Array(length);
-  let to = new Uint32Array(length);
+  let source = new Uint32Array(length);
+  let merged = new Uint32Array(length);
   for (let position = 0; position < length; position++) {
     order.rank(position);
-    from[position] = position;
+    source[position] = position;
     yield 1;
   }
   for (let width = 1; width < length; width *= 2) {
@@ -41,14 +47,14 @@ export function* sortSlots(
       for (let at = start, left = start, right = start + width; at < end; at++) {
         const takesRight =
           left >= leftEnd ||
-          (right < rightEnd && order.precedes(from[right] ?? 0, from[left] ?? 0));
-        to[at] = from[takesRight ? right++ : left++] ?? 0;
+          (right < rightEnd && order.precedes(source[right] ?? 0, source[left] ?? 0));
+        merged[at] = source[takesRight ? right++ : left++] ?? 0;
         if (order.units >= STEP_UNITS) yield order.takeUnits();
       }
     }
-    [from, to] = [to, from];
+    [source, merged] = [merged, source];
   }
-  const positions = from.subarray(0, Math.min(length, limit));
+  const positions = source.subarray(0, Math.min(length, limit));
   return { [Symbol.iterator]: () => slotsAt(slots, positions) };
 }
 

@@ -6,11 +6,15 @@ import { measureState } from "./memory-usage";
 import { measurePrefixes } from "./prefix-usage";
 import type { ReadView } from "./read-view";
 
-/** Measures the state at the view's revision. Its first step must run when the view is opened. */
+/**
+ * Measures the state at the view's revision. The totals exist only for the current state, so its
+ * first step must run before another entry is applied.
+ */
 export function* measureUsage(view: ReadView, query: PrefixQuery): Sliced<StateUsage> {
   const { revision, state } = view;
   const { dataBytes, historyBytes, resultBytes } = measureState(state);
   const owned = measureOwner(state.holdings.total);
+  // The data consists of keys, leases and results.
   const keyBytes = dataBytes - owned.leaseBytes - resultBytes;
   const total = { ...owned, keys: state.keyCount, keyBytes, historyBytes, resultBytes };
   const owners = new Map(

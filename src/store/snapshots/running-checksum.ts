@@ -20,15 +20,19 @@ export class RunningChecksum {
 
   /** Returns false if this chunk completes a pass over a damaged file. */
   add(offset: number, chunk: Uint8Array): boolean {
-    if (offset > this.#offset) return true;
+    const leavesGap = offset > this.#offset;
+    if (leavesGap) return true;
     const { byteLength, checksum } = this.#info;
-    const endOffset = byteLength - END_BYTES;
+    // The file is a body, followed by an end record that has the checksum of that body.
+    const bodyBytes = byteLength - END_BYTES;
     const unseen = chunk.subarray(this.#offset - offset);
-    const body = unseen.subarray(0, Math.max(0, endOffset - this.#offset));
+    const body = unseen.subarray(0, Math.max(0, bodyBytes - this.#offset));
     if (body.length > 0) this.#checksum = crc32(body, this.#checksum);
-    this.#endRecord.set(unseen.subarray(body.length), Math.max(0, this.#offset - endOffset));
+    const endRecordBytesSeen = Math.max(0, this.#offset - bodyBytes);
+    this.#endRecord.set(unseen.subarray(body.length), endRecordBytesSeen);
     this.#offset += unseen.length;
     if (this.#offset < byteLength) return true;
+
     const isIntact = this.#checksum === checksum && readEnd(this.#endRecord)?.checksum === checksum;
     this.#offset = 0;
     this.#checksum = 0;
