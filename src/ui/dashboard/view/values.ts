@@ -1,5 +1,6 @@
 /** Converts values between the API and the editor. */
 import { JsonText } from "../../../base/json/parts";
+import { messageOf } from "../../../base/thrown";
 import { escapeInvisible, formatBytes, truncate } from "./formats";
 
 /** How the editor's text becomes a value. */
@@ -68,7 +69,7 @@ export function findJsonError(text: string): string | null {
     JSON.parse(text);
     return null;
   } catch (error) {
-    return error instanceof Error ? error.message : String(error);
+    return messageOf(error);
   }
 }
 
