@@ -1,5 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import { Outbox } from "../../../src/actors/dispatch/effect-runner";
+import { Outbox } from "../../../src/actors/dispatch/outbox";
 import { defaultLimits } from "../../../src/actors/limits";
 import { nodeId } from "../../../src/model/types";
 

@@ -1,6 +1,7 @@
 /** Clusters with default flags on slow hardware, and bugs that mistake slow for dead. */
 import { createHash } from "node:crypto";
-import { EffectRunner, Outbox } from "../../../src/actors/dispatch/effect-runner";
+import { EffectRunner } from "../../../src/actors/dispatch/effect-runner";
+import { Outbox } from "../../../src/actors/dispatch/outbox";
 import { Roster } from "../../../src/actors/enrollment/roster";
 import { ProgressMonitor } from "../../../src/actors/health/progress-monitor";
 import { defaultLimits } from "../../../src/actors/limits";
