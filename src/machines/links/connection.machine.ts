@@ -2,7 +2,7 @@
  * State machine for an outbound peer connection, on which this node sends its messages.
  *
  * The normal cycle is connecting → handshaking → open → backoff → connecting. `refused` waits
- * longer than `backoff`, because a refusal needs an operator or a restart to fix it. The host owns
+ * longer than `backoff`, because a refusal needs an operator or a restart to fix it. The actor owns
  * the stream, reports stream activity as events, and executes the effects.
  */
 import { assertEvent, assign, emit, setup } from "xstate";

@@ -42,7 +42,7 @@ export function changeMembers(context: RaftContext, event: ChangeRequested): Raf
   }));
 }
 
-/** Refuses the change because this node is not a serving leader. The host may retry elsewhere. */
+/** Refuses the change because this node is not a serving leader. The actor may retry elsewhere. */
 export const declineChange = (_: RaftContext, { request }: ChangeRequested): RaftUpdate => ({
   effects: [
     {

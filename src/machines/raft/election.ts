@@ -68,7 +68,7 @@ export const wouldElect = (context: RaftContext, candidate: Candidacy): boolean 
 export const grantsVote = (context: RaftContext, from: NodeId, message: RequestVote): boolean =>
   (context.votedFor === null || context.votedFor === from) && wouldElect(context, message);
 
-/** Grants the vote. The host holds the reply until the new hard state is durable. */
+/** Grants the vote. The actor holds the reply until the new hard state is durable. */
 export function grantVote(context: RaftContext, { sender }: On<"RequestVote">): RaftUpdate {
   const { currentTerm: term } = context;
   const votedFor = sender.from;
