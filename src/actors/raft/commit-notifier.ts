@@ -1,18 +1,19 @@
 /**
  * Notifies followers of commits, so that their watches, stale reads and forwarded transactions do
  * not wait for a heartbeat. Every AppendEntries carries the commit index, so a notification is just
- * an empty one, and it is only sent to a follower that no other message has informed.
+ * an empty one. After a commit, the leader notifies each follower that lacks the index:
+ *
+ *     the follower has watches    at once, because a delay would add to their latency
+ *     the leader is idle          at once
+ *     it is busy, or writes wait  after a short *window*, unless the next batch is sent first
+ *
+ * The leader is *busy* if its last batch followed the previous commit within that window.
  */
 import type { RaftContext } from "../../machines/raft/types";
 import type { LogIndex, NodeId } from "../../model/types";
 import type { Clock } from "../runtime/clock";
 
-/**
- * The leader is busy if a batch follows the previous commit within a short window. It then delays a
- * notification by that window, because the next batch will probably make it unnecessary. The window
- * is as long as the last commit took, within these bounds, so it widens on an overloaded machine.
- * A follower with watches is exempt, because the delay would add to the latency of its events.
- */
+/** The window is as long as the last commit took, within these bounds, so it widens under load. */
 const WINDOW_MS_MIN = 2;
 const WINDOW_MS_MAX = 10;
 
@@ -30,7 +31,7 @@ export class CommitNotifier {
   /** The commit index last sent to each peer in this term. A heartbeat makes up for a loss. */
   readonly #sentCommit = new Map<NodeId, LogIndex>();
   /** The peers whose last acknowledgment reported watches. */
-  readonly #watched = new Set<NodeId>();
+  readonly #peersWithWatches = new Set<NodeId>();
   #appendedAtMs = 0;
   #committedAtMs = Number.NEGATIVE_INFINITY;
   #windowMs = WINDOW_MS_MIN;
@@ -46,8 +47,8 @@ export class CommitNotifier {
   }
 
   onAcknowledged(peer: NodeId, hasWatches: boolean): void {
-    if (hasWatches) this.#watched.add(peer);
-    else this.#watched.delete(peer);
+    if (hasWatches) this.#peersWithWatches.add(peer);
+    else this.#peersWithWatches.delete(peer);
   }
 
   onAppended(): void {
@@ -61,14 +62,14 @@ export class CommitNotifier {
     this.#committedAtMs = this.#options.clock.nowMs();
     const commitMs = this.#committedAtMs - this.#appendedAtMs;
     this.#windowMs = Math.min(Math.max(commitMs, WINDOW_MS_MIN), WINDOW_MS_MAX);
-    for (const peer of this.#watched) this.notify(peer);
+    for (const peer of this.#peersWithWatches) this.notify(peer);
     if (this.#isBusy) this.#notifyLater();
     else this.#notifyAll();
   }
 
   onSteppedDown(): void {
     this.#sentCommit.clear();
-    this.#watched.clear();
+    this.#peersWithWatches.clear();
     this.#cancelTimer();
   }
 

@@ -1,6 +1,10 @@
 /**
  * Runs the Raft machine. It processes one event at a time and executes each step's effects in
  * order. If a step throws, its effects are discarded and the node stops.
+ *
+ * Most events, such as a batch of writes or its acknowledgment, leave the node's role unchanged.
+ * They take the *fast path*, which calls the machine's rule without the overhead of XState. All
+ * other events go through the statechart.
  */
 import { type Actor, createActor } from "xstate";
 import { messageOf } from "../../base/thrown";
@@ -161,6 +165,7 @@ export class RaftActor {
       if (this.#isStopped) return;
       this.#options.runEffect(effect);
     }
+    // The fast path never changes the role, so there is usually nothing to report.
     if (fastEffects !== null && this.context.configurations === this.#configurations) return;
     this.#reportConfigurationChange();
     this.#reportRoleChange(cause, why);

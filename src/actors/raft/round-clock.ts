@@ -1,3 +1,16 @@
+/**
+ * Computes how outdated this node's state can be, which a stale read reports to its client.
+ *
+ * A *round* is a numbered set of heartbeats. Once a quorum has acknowledged it, the leader knows
+ * that it still led when it sent them. For example:
+ *
+ *     at   0 ms  the leader sends round 7, and a quorum acknowledges it
+ *     at 100 ms  its next heartbeat reports "commit index 42, confirmed 100 ms ago"
+ *     at 130 ms  a follower that has applied entry 42 reports a staleness of 130 ms
+ *
+ * That follower has everything that was committed at 0 ms, which remains true under later leaders.
+ * The bound does not include the network delay of the heartbeat.
+ */
 import type { LogIndex } from "../../model/types";
 import type { Clock } from "../runtime/clock";
 
@@ -10,12 +23,6 @@ interface Confirmation {
 /** Maximum number of unapplied confirmations. At the limit, a new one replaces the newest. */
 const CONFIRMATIONS_MAX = 64;
 
-/**
- * Bounds the staleness of the local state. The leader records when it sent the last round that a
- * quorum acknowledged, and sends that round's age to its followers. A node that has applied the
- * matching commit index was up to date at that time, which remains true under later leaders. The
- * bound does not include network delay.
- */
 export class RoundClock {
   readonly #clock: Clock;
   /** Monotonic send time of each unconfirmed round in the current term. */
@@ -79,14 +86,11 @@ export class RoundClock {
   }
 
   #consumeApplied(appliedIndex: LogIndex): void {
-    for (
-      let confirmation = this.#confirmations[0];
-      confirmation;
-      confirmation = this.#confirmations[0]
-    ) {
-      if (confirmation.commitIndex > appliedIndex) return;
-      this.#recordFreshness(confirmation.atMs);
+    let oldest = this.#confirmations[0];
+    while (oldest !== undefined && oldest.commitIndex <= appliedIndex) {
+      this.#recordFreshness(oldest.atMs);
       this.#confirmations.shift();
+      oldest = this.#confirmations[0];
     }
   }
 

@@ -1,14 +1,19 @@
 /**
  * Decides when to send a batch of writes or reads. The cost of a batch barely depends on its size,
- * so it is delayed by up to `batchDelayMsMax` while more requests are likely to join it:
+ * so it is delayed by up to `batchDelayMsMax` while more requests are likely to join it.
  *
- * - while the previous batch is in flight, and
- * - while the callers of recent batches have not returned yet. Busy clients send their next request
- *   as soon as they have a response, and not waiting for them splits the group permanently (Iyer
- *   and Druschel, "Anticipatory scheduling", SOSP 2001).
+ * For example, ten clients each send their next write as soon as they have a response:
  *
- * Callers that arrive independently do not return, so unused waits cause a backoff. A few of them
- * overlap by chance all the time, so nothing is delayed while there are only a few callers.
+ *     the previous batch is in flight       wait
+ *     it has committed; 3 clients are back  wait, because 10 were active a moment ago
+ *     8 clients are back                    send
+ *
+ * Sending the first three at once would split the clients into two groups for good (Iyer and
+ * Druschel, "Anticipatory scheduling", SOSP 2001).
+ *
+ * Clients that send at independent times do not come back like this, and two rules protect their
+ * latency. Nothing is delayed with fewer than four callers. And after several *unused* waits, in
+ * which no caller arrived, the next waits are skipped.
  */
 import type { Clock } from "../runtime/clock";
 
@@ -44,10 +49,13 @@ export class Batcher {
     this.#options = options;
   }
 
-  /** Whether to send the batch now. If not, the delay starts, unless it is already running. */
+  /**
+   * Whether to send the batch now. If not, the delay starts, unless it is already running.
+   * `callers` is the number of requests that are waiting or in flight.
+   */
   isDue(callers: number, isPreviousInFlight: boolean): boolean {
     const mayWait = !this.#isTimedOut && Math.max(callers, this.#expectedCallers) >= CALLERS_MIN;
-    if (mayWait && (isPreviousInFlight || this.#awaitsCallers(callers))) {
+    if (mayWait && (isPreviousInFlight || this.#tryWaitForCallers(callers))) {
       this.#timer ??= this.#startTimer();
       return false;
     }
@@ -66,7 +74,8 @@ export class Batcher {
     this.#timer = null;
   }
 
-  #awaitsCallers(callers: number): boolean {
+  /** Starts or continues a wait. Returns false if enough callers are back, or it is skipped. */
+  #tryWaitForCallers(callers: number): boolean {
     if (callers >= this.#expectedCallers * CALLERS_SHARE) return false;
     if (this.#waitsToSkip > 0) this.#waitsToSkip -= 1;
     else this.#callersBeforeWait ??= callers;

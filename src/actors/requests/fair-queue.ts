@@ -1,10 +1,14 @@
-/** A queue in which callers take turns. The items of one caller keep their order. */
+/**
+ * A queue in which callers take turns. If A adds a1, a2 and a3, and then B adds b1, they are served
+ * as a1, b1, a2, a3. The owner takes the first of `heads`, and calls `endTurn` and `delete`.
+ * When the queue is full, the newest item of the longest line gives way to a shorter line.
+ */
 import { type Holder, mayDisplace } from "../../model/shares";
 
 /** The items of one caller. */
 interface Line<Item> {
   readonly items: Set<Item>;
-  /** Ends with the newest item. It may also contain items that have left the queue. */
+  /** A stack for finding the newest item, which a Set cannot do. Deleted items may remain in it. */
   recent: Item[];
 }
 
@@ -22,7 +26,7 @@ export class FairQueue<Item extends { readonly holder: Holder }> {
     line.items.add(item);
     line.recent.push(item);
     this.size++;
-    this.#compare(line);
+    this.#updateLongest(line);
   }
 
   delete(item: Item): void {
@@ -54,7 +58,7 @@ export class FairQueue<Item extends { readonly holder: Holder }> {
     if (line === undefined || this.#lines.size === 1) return;
     this.#lines.delete(holder);
     this.#lines.set(holder, line);
-    this.#compare(line);
+    this.#updateLongest(line);
   }
 
   /** For a full queue: returns the item that must give way to one of `holder`, if there is one. */
@@ -71,7 +75,7 @@ export class FairQueue<Item extends { readonly holder: Holder }> {
     return [...this.#lines.values()].flatMap(({ items }) => [...items]);
   }
 
-  #compare(line: Line<Item>): void {
+  #updateLongest(line: Line<Item>): void {
     if (line.items.size > (this.#longest?.items.size ?? 0)) this.#longest = line;
   }
 }

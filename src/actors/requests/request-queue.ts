@@ -1,7 +1,17 @@
 /**
- * Base class for queues of pending requests. Each request waits until a leader is known, and then
- * runs locally or is forwarded. It completes exactly once, with a result or with an error that
- * reports its outcome accurately.
+ * Base class for the queues of requests that need the leader: writes, reads, membership changes and
+ * leadership transfers.
+ *
+ * A request is *pending* from `submit` until `settle` completes it, which happens exactly once.
+ * Until it is sent, it is also *waiting*. In the next turn of the event loop, a *flush* handles all
+ * waiting requests together:
+ *
+ *     this node leads     the subclass executes them in `runHere`
+ *     another node leads  the subclass sends them there in `forward`
+ *     no leader is known  they keep waiting, and the flush is repeated
+ *
+ * After a failed attempt, `putBack` makes a request wait again. If that attempt may have been
+ * applied, no later error reports the outcome `not_applied`.
  */
 
 import {
@@ -158,8 +168,9 @@ export abstract class RequestQueue<Request extends QueuedRequest<Result>, Result
 
   /** Returns null if the request was rejected. */
   protected enqueue(request: Request): Pending<Request> | null {
-    // The leader's own requests are few, and the others may be waiting for them to free memory.
-    if (request.origin === "leader" ? this.#isStopped : this.free <= 0) {
+    // The leader's own requests have no limit. They are few, and may free memory for the others.
+    const isRejected = request.origin === "leader" ? this.#isStopped : this.free <= 0;
+    if (isRejected) {
       request.settle(this.#isStopped ? shuttingDown(this.#unsentOutcome) : this.overloaded);
       return null;
     }

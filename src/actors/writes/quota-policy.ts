@@ -1,6 +1,21 @@
 /**
- * Decides whether a write fits the memory quota. `POLICY` has one row for each kind of write. All
- * functions are pure; `memory-quota.ts` measures and keeps the reservations.
+ * Decides whether a write fits the memory quota. As the quota fills, the writes that add data stop
+ * first, so that users can still free space. With a quota of 100 MB:
+ *
+ *     data          what is accepted
+ *     up to 80 MB   every write
+ *     up to 95 MB   every write, but an account's holding must stay within its fair share
+ *     up to 100 MB  overwrites that enlarge no value, deletes, and draining
+ *     beyond        the same, but an overwrite only if it caches no result
+ *
+ * - *Data* is keys, values and holdings. Old versions are *history*. That can be compacted, so it
+ *   can delay a write, but never causes a rejection.
+ * - An account's *holding* is its leases, its sessions and the cached results of its writes.
+ * - *Draining* is what a queue worker must write before it can delete a job. It has a *reserve* of
+ *   4 MB beyond the 95 MB.
+ *
+ * `POLICY` has the exact rules for each kind of write, and `decideWrite` applies them. All
+ * functions are pure; `memory-quota.ts` measures the usage.
  */
 import type { StoredCommand } from "../../codec/commands";
 import { getSpaceRules } from "../../model/request-kinds";
@@ -28,8 +43,9 @@ export const SHARES = {
   finishJob: 0.04,
   /** The history is never compacted below this. */
   historyMin: 0.025,
-  /** Deletes of nothing may add results up to here, and beyond it while those are a small part. */
+  /** A delete that finds nothing still caches a result. It fits while the data is below this, */
   deletes: 1.25,
+  /** or while all cached results together are below this. */
   resultsOfDeletes: 0.25,
   /** Sessions may always occupy this much, because they make deleting many keys cheap. */
   sessionsMin: 0.025,
@@ -72,8 +88,9 @@ export type WriteKind =
   "add" | "overwrite" | "firstSessions" | "delete" | "emptyDelete" | "exempt" | DrainStep;
 
 /**
- * Whether an account may add `wanted` to its leases, sessions and results. They cannot be taken
- * back early, so an account that holds much must leave space. It may own all of `pendingBytes`.
+ * Whether an account may add `wanted` bytes to its holding. A holding cannot be taken back early,
+ * so an account that holds much must leave space. The writes in flight, `pendingBytes`, count as
+ * its own, because they might be.
  */
 type ShareRule = (usage: Usage, holding: Holding, wanted: number, pendingBytes: number) => boolean;
 
@@ -109,7 +126,7 @@ const POLICY: Readonly<Record<WriteKind, Rules>> = {
     share: null,
     waitsForHistory: false,
   },
-  /** Frees data. The number of keys bounds its results, but a tiny key is smaller than a result. */
+  /** Frees data. It has a limit only because its cached result can be larger than a tiny key. */
   delete: {
     freeBytes: ({ deleteResultsShareMax, quotaBytes, resultBytes, totalHolding }, { holding }) =>
       deleteResultsShareMax * quotaBytes -
@@ -168,8 +185,8 @@ export function decideWrite(kind: WriteKind, usage: Usage, cost: Cost): PolicyDe
 /** Whether a write of any kind fits, so that its exact cost need not be looked up. */
 export function fitsAnyKind(usage: Usage, totalBytes: number, hasShare: boolean): boolean {
   if (totalBytes === 0) return true;
-  if (usage.isBlocked || (hasShare && isShared(usage, totalBytes))) return false;
-  return expectedBytes(usage, totalBytes) <= SHARES.data * usage.quotaBytes;
+  if (usage.isBlocked || (hasShare && doSharesApply(usage, totalBytes))) return false;
+  return totalAfterWrite(usage, totalBytes) <= SHARES.data * usage.quotaBytes;
 }
 
 /** Returns a write's ordinary kind, which is never a `DrainStep`. */
@@ -180,8 +197,10 @@ export function classifyWrite(
   { dataBytes, heldBytes }: Cost,
 ): WriteKind {
   const { quota } = getSpaceRules(command);
-  if (quota === "data")
-    return dataBytes > heldBytes || command.op === "grant" ? "add" : "overwrite";
+  if (quota === "data") {
+    const enlargesKeys = dataBytes > heldBytes;
+    return enlargesKeys || command.op === "grant" ? "add" : "overwrite";
+  }
   if (quota === "delete") return state.mayFreeData(command) ? "delete" : "emptyDelete";
   if (quota === "exempt") return "exempt";
   const sessionBytes = (totalHolding.sessions + 1) * SESSION_BYTES;
@@ -193,16 +212,16 @@ export const needsReserve = (kind: WriteKind, decision: PolicyDecision): boolean
   decision === "exceedsQuota" && (kind === "add" || kind === "overwrite");
 
 /**
- * Returns the size of the keys and leases at which the reserve for draining begins. If this node
- * first finds them beyond the reserve, the quota was lowered, and the reserve begins at their
- * size. From then on it only moves down, so no sequence of writes can enlarge it.
+ * Returns the size of the keys and leases at which the reserve for draining begins. That is usually
+ * 95 % of the quota. But if the quota was lowered to 100 MB with 150 MB stored, it begins at
+ * 150 MB, so that workers can still drain. It then only moves down, so no writes can enlarge it.
  */
 export function locateReserve(usage: Usage): number {
   const { quotaBytes, reserveStartBytes } = usage;
   const keyBytes = usage.dataBytes - usage.resultBytes;
   const usualBytes = SHARES.data * quotaBytes;
-  const isBeyond = keyBytes > usualBytes + SHARES.claimJob * quotaBytes;
-  const firstBytes = isBeyond ? keyBytes : usualBytes;
+  const wasQuotaLowered = keyBytes > usualBytes + SHARES.claimJob * quotaBytes;
+  const firstBytes = wasQuotaLowered ? keyBytes : usualBytes;
   return Math.min(reserveStartBytes ?? firstBytes, Math.max(usualBytes, keyBytes));
 }
 
@@ -232,20 +251,24 @@ function fairShareUpTo(end: number): ShareRule {
 function exceedsShare({ share }: Rules, usage: Usage, cost: Cost, pendingBytes: number): boolean {
   const { heldBytes, holding, totalBytes } = cost;
   if (share === null || holding === null || heldBytes === 0) return false;
-  return isShared(usage, totalBytes) && !share(usage, holding, heldBytes, pendingBytes);
+  return doSharesApply(usage, totalBytes) && !share(usage, holding, heldBytes, pendingBytes);
 }
 
+/** Whether data and history together would exceed the quota, and waiting can change that. */
 function mustWaitForHistory(usage: Usage, { totalBytes }: Cost): boolean {
   const { canShrinkHistory, dataBytes, inFlight, isBlocked, quotaBytes } = usage;
   if (isBlocked) return true;
+  // Even data at or above the quota leaves the history 5 % of it.
   const ceiling = Math.max(quotaBytes, dataBytes + (1 - SHARES.data) * quotaBytes);
   // If waiting would free nothing, a single write may exceed the ceiling.
   const canShrink = inFlight.totalBytes > 0 || canShrinkHistory;
-  return canShrink && expectedBytes(usage, totalBytes) > ceiling;
+  return canShrink && totalAfterWrite(usage, totalBytes) > ceiling;
 }
 
-const isShared = ({ dataBytes, inFlight, quotaBytes }: Usage, totalBytes: number): boolean =>
+const doSharesApply = ({ dataBytes, inFlight, quotaBytes }: Usage, totalBytes: number): boolean =>
   dataBytes + inFlight.dataBytes + totalBytes > SHARED_FROM * quotaBytes;
 
-const expectedBytes = ({ dataBytes, historyBytes, inFlight }: Usage, totalBytes: number): number =>
-  dataBytes + historyBytes + inFlight.totalBytes + totalBytes;
+const totalAfterWrite = (
+  { dataBytes, historyBytes, inFlight }: Usage,
+  totalBytes: number,
+): number => dataBytes + historyBytes + inFlight.totalBytes + totalBytes;

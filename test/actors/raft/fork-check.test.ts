@@ -28,8 +28,8 @@ test("a deposed leader is ignored, but stops no node whose term is behind its sn
     confirmedAgeMs: 1,
   };
 
-  expect(check.admits(sender, { ...heartbeat, term })).toBe(false);
+  expect(check.screenMessage(sender, { ...heartbeat, term })).toBe("ignored");
   expect(onFailure).not.toHaveBeenCalled();
-  expect(check.admits(sender, { ...heartbeat, term: context.currentTerm })).toBe(false);
+  expect(check.screenMessage(sender, { ...heartbeat, term: context.currentTerm })).toBe("stopped");
   expect(onFailure).toHaveBeenCalledTimes(1);
 });

@@ -61,7 +61,7 @@ describe("a budget", () => {
     budget.release(budget.take("large", 50));
     const holds = Array.from({ length: 100 }, (_, at) => budget.claim(`${at}`, 1, () => {}));
     const get = mock(() => 1);
-    Object.defineProperty(holds[50].holding, "amount", { get });
+    Object.defineProperty(holds[50].list, "amount", { get });
     for (let at = 0; at < 100; at++) expect(budget.claim("new", 1, () => {})).toBeInstanceOf(Error);
     expect(get).toHaveBeenCalledTimes(1);
   });

@@ -51,14 +51,14 @@ export const forkMutants: readonly Mutant[] = [
     ...missed,
     id: "fork-in-reused-term",
     bug: "Entries with the same index and term are assumed to be equal.",
-    patches: returning("findOtherContent", undefined),
+    patches: returning("findDifferingEntry", undefined),
     script: scriptOf("reusedTerm"),
   },
   {
     ...missed,
     id: "fork-serves-reads",
     bug: "A node serves a read from entries that the leader has not committed.",
-    patches: returning("admitsRead", true),
+    patches: returning("screenReadIndex", "admitted"),
     script: scriptOf("lowReadIndex"),
   },
   {
