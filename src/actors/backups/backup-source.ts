@@ -56,15 +56,18 @@ export class BackupSource {
       if (error !== null) done(error);
       else this.#openAt(at ?? projection.revision, finish);
     };
+    const onCaughtUp: Done<null> = (error) => {
+      if (error !== null) done(error);
+      else this.#whenUsable(dueMs, start);
+    };
     if (consistency === "stale") this.#whenUsable(dueMs, start);
-    else
-      reader.catchUp(timeoutMs, (error) => (error ? done(error) : this.#whenUsable(dueMs, start)));
+    else reader.catchUp(timeoutMs, onCaughtUp);
   }
 
   /**
-   * Like `open` at the current revision, but leaves the encoding to the caller. Operators of etcd
-   * rescue data from a member without a quorum this way. So a node that cannot catch up in half of
-   * the time returns its own state, with a note.
+   * Opens an *image*: the current state, which the caller encodes as an etcd snapshot. Operators of
+   * etcd use snapshots to rescue data from a member without a quorum. So a node that cannot catch
+   * up in half of the time returns its own state, with a note.
    */
   openImage(timeoutMs: number, done: Done<PinnedImage>): void {
     const { clock, limits, projection, reader, time } = this.#options;

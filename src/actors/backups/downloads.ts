@@ -1,6 +1,10 @@
 /**
- * Counts the backups and etcd snapshots that clients download against the node's memory. A download
- * keeps the values that are overwritten meanwhile, so its part grows with the log.
+ * Counts the backups and etcd snapshots that clients download against the node's memory.
+ *
+ * A download shows the state at its start, so values that are overwritten meanwhile stay in memory.
+ * Their size is estimated by the growth of the log, up to the size of that state. For example, a
+ * backup counts 2 MiB for its buffers at first, and up to 12 MiB after 10 MiB of writes. If the
+ * downloads outgrow the budget, those whose clients have stalled are aborted.
  */
 import { RequestError } from "../../model/errors";
 import { ETCD_SNAPSHOTS_MAX } from "../../model/limits";

@@ -1,5 +1,6 @@
 /**
- * Decides whether a named node may replace itself after an error.
+ * Decides whether a node with `--name` may *replace itself* after it finds its data damaged: it
+ * joins its cluster again as a new member, sets its files aside, and gets the data from the leader.
  *
  * That loses no acknowledged write, because the node has no vote in its own replacement: the leader
  * has every committed entry, and a majority of the other voters stores the replacement before any

@@ -1,10 +1,14 @@
 /**
- * Keeps checking that the nodes in `--peers` belong to this cluster. A rival is a listed node that
- * serves another history: that of another cluster, or the other side of a `balsa recover` that ran
- * beside a live majority. No node can know which history the operator wants, so both keep serving
- * and report each other. An open link proves membership, so a healthy cluster sends no inquiries.
- * Unlisted nodes, such as those with `--id`, are checked once a handshake with them has failed.
+ * Warns if a node in `--peers` is a *rival*: one that serves another history. It may have founded
+ * another cluster, or `balsa recover` may have run beside a live majority. No node can know which
+ * history the operator wants, so both keep serving and report each other.
+ *
+ * An open link proves membership, so a healthy cluster needs no checks. Each other listed node gets
+ * an inquiry every few seconds, and is reported once three replies in a row show a rival. An
+ * unlisted node, such as one with `--id`, is checked as a *suspect* after a failed handshake.
+ *
  * The same replies show whether so many voters have lost their data that no leader can be elected.
+ * `recoveryAdvice` reports that.
  */
 
 import { type Relation, relation } from "../../machines/cluster-relation";

@@ -1,7 +1,12 @@
 /**
- * Detects a slow disk by sampling the syncs of the log and of votes. A busy event loop delays
- * completions and makes every sync look slow. A sync therefore counts as slow only if it is still
- * pending a full turn of the event loop after the threshold.
+ * Detects a slow disk by timing some of the syncs of the log and of votes. With the default limits,
+ * it takes a sample at most every 100 ms, and changes its report after consecutive samples:
+ *
+ *     to slow  5 above 10 ms, or 2 of at least 1 s
+ *     to fast  20 that are not slow
+ *
+ * A busy event loop delays completions and makes every sync look slow. A sync therefore counts as
+ * slow only if it is still pending a full turn of the event loop after the threshold.
  */
 import type { Clock } from "../runtime/clock";
 import type { Logger } from "../runtime/logger";
@@ -36,14 +41,19 @@ export interface SlowSyncs {
   readonly toMs: number;
 }
 
+interface Sample {
+  readonly beganMs: number;
+  isSlow: boolean;
+}
+
 const notSampled = () => {};
 
 export class SlowDiskDetector {
   readonly #options: SlowDiskDetectorOptions;
   #timer: unknown = null;
-  #sample: { readonly beganMs: number; isSlow: boolean } | null = null;
+  #sample: Sample | null = null;
   #nextSampleMs = Number.NEGATIVE_INFINITY;
-  /** Consecutive samples that contradict the reported state. */
+  /** Consecutive slow samples while the disk is reported as fast, or the reverse. */
   #opposingSamples = 0;
   /** The shortest of the consecutive slow samples, which includes the least event loop delay. */
   #shortestMs = Number.POSITIVE_INFINITY;
@@ -53,7 +63,7 @@ export class SlowDiskDetector {
   #slowMs: number | null = null;
   /** Monotonic time at which the last sample completed. */
   #sampledMs = Number.NEGATIVE_INFINITY;
-  /** The latest slow samples that the disk did not recover between, or null before the first. */
+  /** The latest period in which the disk was slow, or null before the first slow sample. */
   slowSyncs: SlowSyncs | null = null;
 
   constructor(options: SlowDiskDetectorOptions) {
@@ -85,19 +95,28 @@ export class SlowDiskDetector {
       sample.isSlow = true;
     };
     this.#timer = clock.setTimeout(afterThreshold, limits.slowSyncMs);
-    return () => {
-      clock.clearTimeout(this.#timer);
-      this.#sample = null;
-      const wasSlow = this.slowMs !== null;
-      this.#sampledMs = clock.nowMs();
-      const syncMs = this.#sampledMs - beganMs;
-      const continues = wasSlow || (this.#slowMs === null && this.#opposingSamples > 0);
-      const fromMs = (continues ? this.slowSyncs?.fromMs : undefined) ?? beganMs;
-      if (sample.isSlow) this.slowSyncs = { fromMs, toMs: this.#sampledMs };
-      this.#longSamples = sample.isSlow && syncMs >= LONG_SYNC.ms ? this.#longSamples + 1 : 0;
-      if (sample.isSlow) this.#onSlow(syncMs);
-      else this.#onFast();
-    };
+    return () => this.#finishSample(sample);
+  }
+
+  #finishSample({ beganMs, isSlow }: Sample): void {
+    const { clock } = this.#options;
+    clock.clearTimeout(this.#timer);
+    this.#sample = null;
+    const periodStartMs = this.#slowPeriodStartMs() ?? beganMs;
+    this.#sampledMs = clock.nowMs();
+    const syncMs = this.#sampledMs - beganMs;
+    this.#longSamples = isSlow && syncMs >= LONG_SYNC.ms ? this.#longSamples + 1 : 0;
+    if (isSlow) {
+      this.slowSyncs = { fromMs: periodStartMs, toMs: this.#sampledMs };
+      this.#onSlow(syncMs);
+    } else this.#onFast();
+  }
+
+  /** Returns the start of `slowSyncs`, unless the disk has recovered since then. */
+  #slowPeriodStartMs(): number | undefined {
+    const isReportedSlow = this.slowMs !== null;
+    const isBecomingSlow = this.#slowMs === null && this.#opposingSamples > 0;
+    return isReportedSlow || isBecomingSlow ? this.slowSyncs?.fromMs : undefined;
   }
 
   stop(): void {

@@ -1,12 +1,17 @@
 /**
- * Distinguishes a slow inbound link from a failed one. Heartbeats and pings can be queued after
- * megabytes of data, so the data itself counts as contact, but only above a minimum speed. Below
- * that, the nodes with working links must be free to elect a leader among themselves:
+ * Distinguishes a slow inbound link from a failed one. At 1 Mbit/s, a message of 1 MB takes 8 s,
+ * and heartbeats and pings are queued after it. To avoid an election and a reconnect, the arriving
+ * bytes count as contact, but only above a minimum speed (`linkBytesPerMsMin`):
  *
- * - A large message is no contact, so the election timeout runs.
- * - Small messages would each renew the leader's lease, however outdated they are. So the link is
- *   closed, which discards its queue, and the leader sends the entries again in large messages.
- * - A large message may finish, but it does not excuse the small messages that follow it.
+ *     speed        what arrives           signal     effect
+ *     sufficient   part of a message      contact    it takes the place of a heartbeat
+ *     sufficient   messages, but no ping  keepAlive  the link stays open
+ *     too low      one large message      keepAlive  it may finish, but the election timeout runs
+ *     too low      messages, but no ping  tooSlow    the link is closed
+ *
+ * Below the minimum, the nodes with working links must be free to elect a leader among themselves.
+ * Small messages would prevent that, because each renews the leader's lease, however outdated it
+ * is. Closing the link discards them, and the leader sends the entries again in large messages.
  */
 import type { LinkLimits } from "./link-environment";
 import { PingDeadline } from "./ping-deadline";
@@ -93,20 +98,30 @@ export class Backlog {
     return bytes <= 0;
   }
 
+  /** Handles a chunk that does not count as contact. */
   #checkPing(continuesFrame: boolean, nowMs: number): BacklogSignal | null {
     const { connection, largeMessageMs } = this.limits;
-    const isLarge = continuesFrame && nowMs - this.#completedMs >= largeMessageMs;
-    if (this.#excusedMs !== null) {
-      if (isLarge) this.#excusedMs = nowMs;
-      else if (this.#completedMs - this.#excusedMs > largeMessageMs) return "tooSlow";
-    }
-    if (isLarge) this.deadline.restart();
+    const isInLargeMessage = continuesFrame && nowMs - this.#completedMs >= largeMessageMs;
+    if (isInLargeMessage) {
+      if (this.#excusedMs !== null) this.#excusedMs = nowMs;
+      this.deadline.restart();
+    } else if (this.#hasExcuseExpired()) return "tooSlow";
     if (this.deadline.isMissed()) return "tooSlow";
-    if (nowMs - this.#sincePong.sinceMs <= 2 * connection.pingIntervalMs) return null;
-    if (this.#missingBytes(this.#sincePong, nowMs) <= 0) return "keepAlive";
-    if (!isLarge) return null;
-    if (nowMs - this.#resumedMs >= largeMessageMs) this.#excusedMs = nowMs;
+
+    const isPingOverdue = nowMs - this.#sincePong.sinceMs > 2 * connection.pingIntervalMs;
+    if (!isPingOverdue) return null;
+    const isFastEnough = this.#missingBytes(this.#sincePong, nowMs) <= 0;
+    if (isFastEnough) return "keepAlive";
+    if (!isInLargeMessage) return null;
+    const followsSilence = nowMs - this.#resumedMs < largeMessageMs;
+    if (!followsSilence) this.#excusedMs = nowMs;
     return "keepAlive";
+  }
+
+  /** A slow, large message excuses a missing ping, but the small messages after it do not. */
+  #hasExcuseExpired(): boolean {
+    if (this.#excusedMs === null) return false;
+    return this.#completedMs - this.#excusedMs > this.limits.largeMessageMs;
   }
 
   /** Negative if the sample exceeds the minimum speed. */

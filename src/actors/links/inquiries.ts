@@ -1,4 +1,8 @@
-/** Sends inquiries to peer ports, and answers them on the peer port of a node that is no member. */
+/**
+ * Sends and serves *inquiries*. An inquiry is one request and one reply on a connection of its own
+ * to a peer port. It needs no handshake, so a node that is not a member yet can use it to query
+ * another node's state, or to enroll in its cluster.
+ */
 import { MalformedError } from "../../codec/byte-reader";
 import {
   decodeInquiry,

@@ -27,10 +27,12 @@ export const NARROW_REPORT_MS = 60_000;
 const SAMPLE_MIN = { ms: 500, chunks: 4, bytes: 256 * 1024 };
 
 /**
- * Measures an inbound link while a frame is incomplete. The sender has then queued more data, so
- * the time until the next chunk is spent on the link. The longest wait of a sample is left out,
- * because it can be a lost packet or a pause of either process. A slow sample lasts as long as the
- * backlog, so that the burst after such a pause does not look like a fast link.
+ * Detects a *narrow* inbound link: one below `NARROW_BYTES_PER_SECOND`. It measures only while a
+ * frame is incomplete, because the sender has then queued more data and the link is not idle.
+ *
+ * The longest wait of a sample is left out, because it can be a lost packet or a pause of either
+ * process. A slow sample lasts as long as the backlog, so that the burst after such a pause does
+ * not look like a fast link.
  */
 export class BandwidthMeter {
   #sample: Sample | null = null;
@@ -61,7 +63,9 @@ export class BandwidthMeter {
     sample.chunks += 1;
     const totalMs = nowMs - sample.startMs;
     const ms = totalMs - sample.longest.ms;
-    if (sample.bytes >= Math.max(SAMPLE_MIN.bytes, (NARROW_BYTES_PER_SECOND * totalMs) / 1000)) {
+    const narrowLinkBytes = (NARROW_BYTES_PER_SECOND * totalMs) / 1000;
+    const provesFastLink = sample.bytes >= Math.max(SAMPLE_MIN.bytes, narrowLinkBytes);
+    if (provesFastLink) {
       this.#narrow = null;
       this.#sample = null;
     } else if (ms >= SAMPLE_MIN.ms && sample.chunks >= SAMPLE_MIN.chunks) {

@@ -1,11 +1,13 @@
 /**
- * Decides when an inbound link has delayed its pings for too long. A ping follows the previous pong
- * by one interval. It is *overdue* after two intervals, and *late* after one interval plus the
- * sender's timeout for a pong. A *pause* is more than an interval without any data.
+ * Decides when an inbound link is so slow that its pings are stuck in a queue of other data. With
+ * the default limits, and counted from the last ping:
  *
- * The speed is measured only while a ping is overdue, because the link may otherwise be idle. The
- * measurement continues across late pings, bursts and pauses, so none of them gives a slow link a
- * new deadline.
+ *     after 1 s  the next ping normally arrives
+ *     after 2 s  it is *overdue*, so the link cannot be idle, and its speed is measured
+ *     after 4 s  it is *late*: the deadline is missed once 3 s of measurement show too low a speed
+ *
+ * A *pause*, which is more than 1 s without any data, does not count as waiting. The measurement
+ * continues across late pings, bursts and pauses, so none of them gives a slow link a new deadline.
  */
 import type { LinkLimits } from "./link-environment";
 

@@ -1,4 +1,8 @@
-/** Notifies the Raft machine when another node has led long enough to count as reliable again. */
+/**
+ * Notifies the Raft machine that a node has led for at least ten minutes. A voter with a higher
+ * `--leader-priority` must keep up for a while before it gets the leadership, and that wait grows
+ * if it keeps losing it. This notification resets the wait.
+ */
 import { PRIORITY_WAIT } from "../../machines/raft/policy/automatic-transfer";
 import type { NodeId } from "../../model/types";
 import type { Module } from "../raft/module";

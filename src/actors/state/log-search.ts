@@ -1,8 +1,19 @@
 /**
- * Reads one page of the committed log, with bounded work. The log has the commands, `EntryOutcomes`
- * has their results, and the history has the keys that each revision changed. The last two may not
- * reach as far back as the log, and what they lack is reported as unknown.
+ * Reads one page of the committed log for an operator, optionally filtered by keys, account or
+ * revision. It combines three sources for each entry:
+ *
+ *     source           provides          example
+ *     the log          the command       revoke lease 7
+ *     `EntryOutcomes`  its result        2 changes at revision 17
+ *     the history      the changed keys  a and b were deleted
+ *
+ * The last two may not reach as far back as the log. What they lack is reported as unknown, and an
+ * entry to which a filter therefore cannot be applied is counted as `unchecked`.
+ *
+ * The work per page is bounded, so a page can be short or empty although more entries match. The
+ * caller continues at `nextFrom`.
  */
+import { bisect } from "../../base/bisect";
 import { decodeEntryAccount, decodeEntryCommand } from "../../codec/entries";
 import { firstIndexOfTerm, type LogShape } from "../../machines/raft/log-shape";
 import { ANONYMOUS, OPERATOR } from "../../model/access";
@@ -59,6 +70,9 @@ interface ChangeRange {
   readonly end: number;
 }
 
+/** Whether an entry matches a key filter. A number is a match at that position of the history. */
+type Hit = number | "match" | "noMatch" | "unknown";
+
 export class LogSearch {
   readonly #sources: LogSources;
   readonly #query: LogQuery;
@@ -103,6 +117,7 @@ export class LogSearch {
     return { items, nextFrom, firstIndex, commitIndex, unchecked: this.#unchecked };
   }
 
+  /** With a revision filter, narrows the range to the entry that created it, or to nothing. */
   #narrowToRevision(low: number, high: number): readonly [number, number] {
     const { outcomes } = this.#sources;
     const wanted = this.#query.revision;
@@ -154,8 +169,8 @@ export class LogSearch {
     const result = this.#sources.outcomes.at(entry.index);
     const { branches = [], operations = [] } = command ? outlineCommand(command, result) : {};
     this.#work += Math.max(0, operations.length - 1);
-    const hit = keys === undefined || this.#findHit(keys, command, operations, result);
-    if (hit === false) return null;
+    const hit = keys === undefined ? "match" : this.#findHit(keys, command, operations, result);
+    if (hit === "noMatch") return null;
     if (hit === "unknown" || isAccountUnknown) {
       this.#unchecked++;
       return null;
@@ -170,7 +185,7 @@ export class LogSearch {
       branches: branches.slice(0, LOG_SUMMARY_ITEMS_MAX),
       operations: summarize(operations, keys),
       operationCount: operations.length,
-      changes: this.#listChanges(result, hit === true ? null : hit),
+      changes: this.#listChanges(result, hit === "match" ? null : hit),
     };
   }
 
@@ -182,55 +197,49 @@ export class LogSearch {
   }
 
   /**
-   * Whether an entry concerns `keys`. A number is the position of the first such change. Without
-   * the history, a range counts if it overlaps them, and the keys of a lease are unknown.
+   * Whether an entry changed `keys`, or tried to and had no effect. Without the history, a range
+   * counts if it overlaps them, and the keys of a lease are unknown.
    */
   #findHit(
     keys: KeySpan,
     command: Command | null,
     operations: readonly LogOperation[],
     result: EntryResult | null,
-  ): number | boolean | "unknown" {
+  ): Hit {
     const named = operations.filter((operation) => mayWriteKeys(operation, keys));
     const isRevocation = command?.op === "revoke";
-    if (result?.changes === 0) return named.length > 0;
-    if (!isRevocation && named.every(({ ran }) => ran === false)) return false;
+    if (result?.changes === 0) return named.length > 0 ? "match" : "noMatch";
+    if (!isRevocation && named.every(({ ran }) => ran === false)) return "noMatch";
     const range = this.#findChanges(result);
-    if (range === null) return isRevocation ? "unknown" : true;
+    if (range === null) return isRevocation ? "unknown" : "match";
     const writes = operations.filter((operation) => operation.ran && isWrite(operation));
     // A revocation and a single range delete remove their keys in order.
     const isSorted = isRevocation || (writes.length === 1 && writes[0]?.op === "delete");
     return isSorted ? this.#searchSorted(range, keys) : this.#scan(range, keys);
   }
 
-  #searchSorted({ end, start }: ChangeRange, keys: KeySpan): number | false {
+  #searchSorted({ end, start }: ChangeRange, keys: KeySpan): Hit {
     const { changes } = this.#sources.projection;
-    let [low, high] = [start, end];
-    while (low < high) {
-      const middle = Math.floor((low + high) / 2);
-      if (changes.keyAt(middle) < keys.key) low = middle + 1;
-      else high = middle;
-    }
-    return low < end && isWithin(changes.keyAt(low), keys) && low;
+    const first = bisect(start, end, (at) => changes.keyAt(at) < keys.key);
+    return first < end && isWithin(changes.keyAt(first), keys) ? first : "noMatch";
   }
 
-  /** Returns true if there are too many changes to rule the keys out. */
-  #scan({ end, start }: ChangeRange, keys: KeySpan): number | boolean {
+  /** Assumes a match if there are too many changes to rule the keys out. */
+  #scan({ end, start }: ChangeRange, keys: KeySpan): Hit {
     const { changes } = this.#sources.projection;
     for (let at = start; at < end; at++) {
-      if (at - start >= LOG_SEARCH_ITEMS_MAX) return true;
+      if (at - start >= LOG_SEARCH_ITEMS_MAX) return "match";
       this.#work++;
       if (isWithin(changes.keyAt(at), keys)) return at;
     }
-    return false;
+    return "noMatch";
   }
 
   #findChanges(result: EntryResult | null): ChangeRange | null {
     const { changes } = this.#sources.projection;
     if (result === null || result.revision < changes.oldestRevision) return null;
-    const [start, end] = [result.revision, revision(result.revision + 1)].map((at) =>
-      changes.find(at),
-    ) as [number, number];
+    const start = changes.find(result.revision);
+    const end = changes.find(revision(result.revision + 1));
     return end - start === result.changes ? { start, end } : null;
   }
 

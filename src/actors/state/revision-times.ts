@@ -3,9 +3,17 @@
  * cluster time for the compaction of old history.
  *
  * Entries carry only the cluster time, which stands still while there is no leader. Each node
- * therefore converts it when it applies an entry. The result is not part of the replicated state,
- * and a node has no times for the revisions that it received in a snapshot.
+ * therefore converts it when it applies an entry. The revisions of one second share a *span*:
+ *
+ *     revisions  cluster time  wall time
+ *     1 to 40    12:00:00      12:00:00
+ *     41 to 55   12:00:01      12:00:01
+ *     56 to 60   12:00:02      12:05:02   after an outage of five minutes
+ *
+ * The difference between the two times is the *offset*. The spans are saved in a file, but are not
+ * replicated, so a node has no times for the revisions that it received in a snapshot.
  */
+import { bisect } from "../../base/bisect";
 import { type LogEntry, type Revision, revision, type SnapshotInfo } from "../../model/types";
 import { describeWithAdvice } from "../../store/directory/data-files";
 import type { RevisionSpan, RevisionTimesFile } from "../../store/directory/revision-times-file";
@@ -20,6 +28,8 @@ import type { Logger } from "../runtime/logger";
 const RESOLUTION_MS = 1000;
 /** At this number of spans, the older ones are dropped or merged. It covers over two hours. */
 export const REVISION_SPANS_MAX = 8192;
+/** Merging stops at spans of about two years. */
+const SPAN_WIDTH_MS_MAX = 2 ** 36;
 /** The most differences between the two clocks that are kept. Each outage adds one. */
 const OFFSETS_MAX = 1024;
 
@@ -53,9 +63,9 @@ export class RevisionTimes implements Module {
   #hasWarned = false;
   /** The revision after the last applied entry or snapshot. */
   #revision = 0;
-  /** The first entry after the start or a snapshot. Revisions without a span are no newer. */
-  #bound = { revision: 0, clusterMs: 0 };
-  #needsBound = true;
+  /** The first entry after the start or a snapshot. It dates older revisions that lack a span. */
+  #firstNewEntry = { revision: 0, clusterMs: 0 };
+  #awaitsFirstNewEntry = true;
   /** The end of the log at the start. Those entries may be from before an outage. */
   #recovered = { lastIndex: 0, lastTerm: 0 };
 
@@ -102,26 +112,24 @@ export class RevisionTimes implements Module {
     // A new cluster starts at the wall time.
     const offsetMs = before === undefined ? 0 : before.wallMs - before.clusterMs;
     const nextOffsetMs = after ? after.wallMs - after.clusterMs : clock.wallMs() - time.estimateMs;
-    if (Math.abs(nextOffsetMs - offsetMs) < RESOLUTION_MS) return timeMs + offsetMs;
+    const hasOutageBetween = Math.abs(nextOffsetMs - offsetMs) >= RESOLUTION_MS;
+    if (!hasOutageBetween) return timeMs + offsetMs;
+    // The entry precedes that outage if it shares the second and the leader of the earlier span.
     const isInSpan = before !== undefined && timeMs - before.clusterMs < RESOLUTION_MS;
     return isInSpan && termStartMs() < before.clusterMs ? timeMs + offsetMs : null;
   }
 
   /** Returns the number of leading spans for which `isBefore` holds. */
   #countSpans(isBefore: (span: Span) => boolean): number {
-    let [low, high] = [0, this.#spans.length];
-    while (low < high) {
-      const middle = (low + high) >> 1;
-      const span = this.#spans[middle];
-      if (span !== undefined && isBefore(span)) low = middle + 1;
-      else high = middle;
-    }
-    return low;
+    return bisect(0, this.#spans.length, (position) => {
+      const span = this.#spans[position];
+      return span !== undefined && isBefore(span);
+    });
   }
 
   /** Returns the newest revision that is known to have been written by this cluster time, or 0. */
   revisionWrittenBy(clusterMs: number): Revision {
-    let newest = this.#bound.clusterMs <= clusterMs ? this.#bound.revision : 0;
+    let newest = this.#firstNewEntry.clusterMs <= clusterMs ? this.#firstNewEntry.revision : 0;
     const span = this.#spans.findLast((candidate) => candidate.clusterMs <= clusterMs);
     if (span !== undefined) {
       newest = Math.max(newest, span.lastClusterMs <= clusterMs ? span.last : span.first);
@@ -132,24 +140,29 @@ export class RevisionTimes implements Module {
   /** A snapshot is about to replace the state with one at this revision. */
   onInstalled(_: SnapshotInfo, { revision }: Pick<KvReader, "revision">): void {
     this.#revision = revision;
-    this.#needsBound = true;
+    this.#awaitsFirstNewEntry = true;
   }
 
   onEntryApplied(entry: Entry): void {
     const { revision } = this.#options.projection;
-    if (this.#needsBound && !this.#isRecovered(entry)) {
-      this.#bound = { revision, clusterMs: entry.timeMs };
-      this.#needsBound = false;
+    if (this.#awaitsFirstNewEntry && !this.#isRecovered(entry)) {
+      this.#firstNewEntry = { revision, clusterMs: entry.timeMs };
+      this.#awaitsFirstNewEntry = false;
     }
     if (revision <= this.#revision) {
       this.#noteOffset(entry);
       return;
     }
     this.#revision = revision;
-    if (revision <= (this.#spans.at(-1)?.last ?? 0)) {
-      if (this.#isRecovered(entry)) return;
-      this.#dropFrom(revision);
-    }
+    const hasSpan = revision <= (this.#spans.at(-1)?.last ?? 0);
+    // After a restart, the file already has the times of most replayed entries.
+    if (hasSpan && this.#isRecovered(entry)) return;
+    if (hasSpan) this.#dropFrom(revision);
+    this.#addToSpans(revision, entry);
+  }
+
+  /** Extends the newest span, or starts another one. */
+  #addToSpans(revision: Revision, entry: Entry): void {
     const newest = this.#spans.at(-1);
     const wallMs = this.#toWallMs(entry, newest);
     if (wallMs === null) return;
@@ -188,6 +201,7 @@ export class RevisionTimes implements Module {
     this.#needsRewrite = true;
   }
 
+  /** A new entry is dated back from now, and a replayed one forward from the newest span. */
   #toWallMs(entry: Entry, newest: Span | undefined): number | null {
     const { clock, time } = this.#options;
     const { timeMs } = entry;
@@ -203,7 +217,7 @@ export class RevisionTimes implements Module {
     let older = this.#spans.slice(0, -2 * quarter).filter(({ last }) => last >= compactedRevision);
     for (
       let widthMs = 2 * RESOLUTION_MS;
-      older.length > quarter && widthMs < 2 ** 36;
+      older.length > quarter && widthMs < SPAN_WIDTH_MS_MAX;
       widthMs *= 2
     ) {
       older = merge(older, widthMs);

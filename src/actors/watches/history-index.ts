@@ -2,9 +2,15 @@
  * Finds the changes that concern a watch. Blocks of the history are sorted by key when they are
  * first needed, so that watches which catch up together do not each read every change.
  *
- * A block starts at a multiple of its size, and is used only while all of its changes are retained.
- * Smaller blocks, and finally single changes, cover both ends of the history. A sorted block holds
- * two bytes for each change, and no keys.
+ * By default, blocks have 4,096, 512 or 64 changes, and start at a multiple of their size. A block
+ * is used only while all of its changes are retained. For a history of positions 60 to 1,029:
+ *
+ *     60 to 63        read one by one
+ *     64 to 511       seven blocks of 64, each with a binary search for the watched keys
+ *     512 to 1,023    one block of 512
+ *     1,024 to 1,029  read one by one
+ *
+ * A sorted block holds two bytes for each change, and no keys.
  */
 import { bisect } from "../../base/bisect";
 import { isWithin, type KeySpan } from "../../model/txn";
