@@ -1,10 +1,14 @@
 /**
- * Ends the claims of dead workers, with a number of requests that does not grow with the fleet.
+ * Returns the jobs of a dead worker to the queue. Its peers take turns, so the number of requests
+ * does not grow with the number of workers.
  *
- * Each dead worker ranks the living ones, which take turns as they do for a new job. A worker that
- * has ended all the claims writes the dead worker's ID to a key that all of its peers watch. Only
- * that announcement cancels their turns, so a peer that is frozen, closing, read-only or of an
- * earlier release cannot leave a job behind. It stays true, because a dead worker makes no claims.
+ * 1. The worker's lease expires, and all peers see that its key is deleted.
+ * 2. Each peer derives a delay from the worker's ID: one gets 0 ms, one 500 ms, two 1 s, and so on.
+ * 3. The first peer ends each of the claims as a failed attempt.
+ * 4. It announces that in a key that all peers watch, and they cancel their turns.
+ *
+ * Only the announcement cancels a turn. So if a peer is frozen, closing, read-only or of an earlier
+ * release, the next one takes over. An announcement stays true, as a dead worker makes no claims.
  */
 
 import type { CallOptions } from "../http/call";

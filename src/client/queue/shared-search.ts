@@ -1,10 +1,16 @@
 /**
- * Lets the concurrent calls of a client search a queue together.
+ * Lets concurrent calls search a queue together, so that 100 calls of `cancel` do not read the same
+ * pages 100 times. The calls that are waiting form a *round*, which looks for all their jobs.
  *
- * A shared search only suggests a key, which the caller then reads at its own revision. The first
- * one reads the latest revision of its callers. If a worker has moved a job in between, a second
- * one reads the caller's revision. If that fails too, the caller searches alone. So no result and
- * no error depends on another call. A shared search ends when its last caller has left.
+ * Each call reads at its own revision, so a round only suggests a key, which the call then checks.
+ * `findState` tries these steps until one finds the job:
+ *
+ * 1. A direct lookup, for a job that is dead or has a hint.
+ * 2. A round at the latest revision of its callers. This usually succeeds.
+ * 3. A round at the call's own revision, in case a worker has moved the job in between.
+ * 4. A search of its own. So no result and no error depends on another call.
+ *
+ * A lone call skips steps 2 and 3. A round ends when its last caller has left.
  */
 
 import type { CallOptions } from "../http/call";
