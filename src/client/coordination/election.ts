@@ -1,4 +1,7 @@
-/** Runs the terms of one candidate in an election. */
+/**
+ * Runs one candidate of an election. In a *term*, it waits for the leadership, calls `work`, and
+ * resigns. Usually there is one term. With `rejoin`, another one follows if the lease is lost.
+ */
 import type { Calls } from "../calls/calls";
 import { reopenDelayMs, retryUntilAborted } from "../calls/retry-loop";
 import { isClientError } from "../model/errors";
@@ -41,6 +44,7 @@ export function campaign<Result>(
   const emit = calls.emitter(options);
   const election = { source: "election", name } as const;
   let hasLed = false;
+  /** If `work` throws, the term is `lost` if its signal was aborted, and `failed` otherwise. */
   let term: "waiting" | "leading" | "lost" | "failed" = "waiting";
   const lead: LeasedWork<Result> = async (token, lost, key, lease) => {
     hasLed = true;
@@ -62,7 +66,8 @@ export function campaign<Result>(
     if (term !== "waiting" && isLost) emit({ ...election, type: "lost", ...failure(error) });
     // The outage that ended a term usually also fails the next campaign.
     const isOutage = isClientError(error) && (isTransient(error) || isRetryableLockError(error));
-    if (!rejoin || !hasLed || !(isLost || isOutage)) throw error;
+    const campaignsAgain = rejoin && hasLed && (isLost || isOutage);
+    if (!campaignsAgain) throw error;
     if (term === "waiting") emit({ ...election, type: "retrying", ...failure(error) });
     term = "waiting";
     return reopenDelayMs(calls.runtime);

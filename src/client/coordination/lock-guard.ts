@@ -1,4 +1,7 @@
-/** Detects that a held lock's key is gone, which renewing its lease does not reveal. */
+/**
+ * Detects that the key of a held lock is gone, as when an operator deletes it. Renewals of the
+ * lease would still succeed. The guard checks the key, watches it, and checks after each change.
+ */
 
 import type { Calls } from "../calls/calls";
 import { retryUntilAborted } from "../calls/retry-loop";

@@ -1,4 +1,10 @@
-/** A key that exists as long as its process runs, such as the address of a service. */
+/**
+ * A key that exists as long as its process runs, such as the address of a service.
+ *
+ * `begin` grants a lease and sets the key with it. If the process dies, the lease expires and the
+ * key is deleted. If the lease expires while the process lives, as after a long pause,
+ * `keepRegistered` grants another one and sets the last value again. `end` revokes the lease.
+ */
 
 import type { Calls } from "../calls/calls";
 import { retryUntilAborted } from "../calls/retry-loop";
@@ -34,7 +40,7 @@ interface RegistrationOptions {
 export class Registration {
   private readonly ended = new AbortController();
   private lease: Lease | null = null;
-  /** The last valid operation. It is kept as JSON, because the caller may mutate the value. */
+  /** The last valid `{"set":KEY,"value":…}`. It is text, as the caller may mutate the value. */
   private operation = "";
   /** Serializes writes. Settles when the most recent one has finished. */
   private lastWrite: Promise<void> = Promise.resolve();
@@ -168,7 +174,8 @@ export class Registration {
   }
 
   private async send({ id: lease }: Lease, options: CallOptions): Promise<void> {
-    const body = `{"then":[{"lease":"${lease}",${this.operation.slice(1)}]}`;
+    const withLease = `{"lease":"${lease}",${this.operation.slice("{".length)}`;
+    const body = `{"then":[${withLease}]}`;
     await this.parts.sessions.write((idempotencyKey) => {
       const headers = { "content-type": "application/json", "idempotency-key": idempotencyKey };
       const send = jsonRequest({ method: "POST", path: "/v1/txn", headers, body });

@@ -1,6 +1,11 @@
 /**
- * Up to 0.3.0, an entry written with `useKeyPrefix: false` was stored without its namespace. Such a
- * legacy key can look like the key of another store, which must be neither read nor deleted.
+ * Finds the entries that earlier releases of the Keyv adapter stored under other keys.
+ *
+ * With `useKeyPrefix: false`, the entry `a` of the namespace `ns` is at `keyv/ns:ns:a`. Up to 0.3.0
+ * it was at `keyv/a`, its *legacy key*. Reads fall back to that key, and writes delete it.
+ *
+ * But the legacy key of `users:1` is also the current key of `1` in the namespace `users`. So each
+ * store records which keys it uses (`exclude…`), and `find` never returns those of another store.
  */
 import type { Client } from "../index";
 

@@ -1,6 +1,9 @@
 /**
- * Keeps the keys of queues out of the listings and watches of a namespace. They lie under its
- * prefix, so that one permission covers both, but they are not values of its type.
+ * Hides the keys of queues from the listings and watches of a namespace.
+ *
+ * If the namespace `users/` opens the queue `mail`, it has keys such as `users/mail/jobs/7` beside
+ * `users/ann`. One permission thus covers both. But a job is not a user, so a listing returns only
+ * `ann`, unless its prefix is `mail/` or longer.
  */
 import type { PageOptions } from "../arguments/options";
 import type { Calls } from "../calls/calls";
@@ -61,6 +64,7 @@ export class QueueKeys {
     }
     const visible = { ...first, items, next_cursor: page.next_cursor };
     if (!first.count) return visible;
+    // The node's count includes the hidden folders, so their counts are subtracted.
     const range = { ...options, ...bounds(), ...COUNT_ONLY, revision: first.revision };
     const counts = await Promise.all(
       this.foldersUnder(prefix).map((folder) => readPage(calls, { ...range, prefix: folder })),

@@ -2,10 +2,17 @@
  * Finds the queues in a store. A queue is not registered anywhere and can have any name, so this
  * searches the keys, and recognizes a queue by the key of one job or worker.
  *
- * The keys form a tree by their characters. A branch that fits in its share of the budget is read
- * in full. A larger one is split into its children, with one page read from each. Branches with
- * few siblings come first, so a million keys such as `users/123` get no more attention than the few
- * keys beside them. The backlogs of queues are skipped.
+ * A search has a budget of keys to read, and a small store is simply read in full. A larger one is
+ * split into branches by prefix, which share the budget. With about 30,000 keys left:
+ *
+ *     branch              keys         weight    share     action
+ *     all                 1,000,500    1         30,000    split into `m` and `u`
+ *     m (mail/…)          500          2         15,000    read in full, which finds `mail`
+ *     u (users/…)         1,000,000    2         15,000    split into `users/0` to `users/9`
+ *     users/0             100,000      20        1,500     split again
+ *
+ * Branches with a low weight come first, so a million similar keys get no more attention than the
+ * few beside them. The backlogs of known queues are skipped.
  */
 import { utf8Length } from "../../base/bytes";
 import { accessToRights, mayRead, type Rights, readablePrefixes } from "../admin/own-rights";
@@ -117,6 +124,7 @@ class Search {
       shared ??= sharedLength(characters, [...end]);
       const child = characters.slice(0, shared + 1).join("");
       if (child.length < KEY_LENGTH_MAX) children.push({ prefix: child, start: key });
+      // The next page starts after all keys of this child.
       range = { start: successorOf(child) };
       if (range.start === undefined) break;
     }
@@ -149,7 +157,8 @@ class Search {
         if (folder === undefined || folder === "jobs" || !this.isCandidate(name)) continue;
         const count = checks.get(`${name}/${folder}`) ?? 0;
         const { store } = this.client.queue(name);
-        if (count === CHECKS_MAX || (folder !== "workers" && !store.split(folder, item))) continue;
+        const isWellFormed = folder === "workers" || store.split(folder, item) !== null;
+        if (count === CHECKS_MAX || !isWellFormed) continue;
         checks.set(`${name}/${folder}`, count + 1);
         if (!(await this.isWrittenBy(store, folder, item.key))) continue;
         if (this.names.add(name).size <= FUNDED_QUEUES_MAX) this.keysLeft += KEYS_PER_QUEUE;

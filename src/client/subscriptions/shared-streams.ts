@@ -1,11 +1,18 @@
 /**
- * Keeps the long requests of a client on a few connections, so that they cannot use up those that
- * other calls need: a browser allows 6 per host, and Bun 256 in total.
+ * Keeps a client's long requests, which are watches and lock waits, on a few connections. Otherwise
+ * they could use up those that other calls need: a browser allows 6 per host, and Bun 256 in total.
  *
  * One long request at a time uses its own route. The others become subscriptions of
  * `POST /v1/streams`. A request cannot be changed once it is sent, so new subscriptions open a new
- * connection, and take those of the smallest connections along. Nodes keep no state between
- * requests, so this works through any load balancer.
+ * connection. At the limit, which is 2 in a browser, that one also replaces the smallest:
+ *
+ *     watches that start    own route    shared connections
+ *     A                     A
+ *     B and C               A            [B C]
+ *     D                     A            [B C] [D]
+ *     E                     A            [B C] [D E]
+ *
+ * Nodes keep no state between requests, so this works through any load balancer.
  */
 
 import { utf8Length } from "../../base/bytes";
@@ -64,17 +71,34 @@ export class LongRequests {
    * Makes one attempt of a long request, by `sendAlone` or as a subscription. In the second case
    * the data of a successful reply is a `Subscription`. The attempt's signal must abort at its end.
    */
-  async send(attempt: Attempt, topic: Topic, sendAlone: () => Promise<Reply>): Promise<Reply> {
-    if (topic.avoidsUrl || topic.prefersSharing || this.dedicated?.aborted === false) {
-      const shared = await this.subscribe(attempt, topic);
-      if (shared === null) return sendAlone();
-      const mayFallBack = topic.isLock && !topic.avoidsUrl && !this.isFallingBack;
-      if (!mayFallBack || Object(shared.error).code !== "overloaded") return shared;
-      this.isFallingBack = true;
-      return sendAlone().finally(() => {
-        this.isFallingBack = false;
-      });
-    }
+  send(attempt: Attempt, topic: Topic, sendAlone: () => Promise<Reply>): Promise<Reply> {
+    const isDedicatedInUse = this.dedicated?.aborted === false;
+    return isDedicatedInUse || topic.avoidsUrl || topic.prefersSharing
+      ? this.sendShared(attempt, topic, sendAlone)
+      : this.sendDedicated(attempt, topic, sendAlone);
+  }
+
+  private async sendShared(
+    attempt: Attempt,
+    topic: Topic,
+    sendAlone: () => Promise<Reply>,
+  ): Promise<Reply> {
+    const reply = await this.subscribe(attempt, topic);
+    if (reply === null) return sendAlone();
+    // If the node accepts no further stream, one lock wait at a time uses its own route.
+    const mayFallBack = topic.isLock && !topic.avoidsUrl && !this.isFallingBack;
+    if (!mayFallBack || Object(reply.error).code !== "overloaded") return reply;
+    this.isFallingBack = true;
+    return sendAlone().finally(() => {
+      this.isFallingBack = false;
+    });
+  }
+
+  private async sendDedicated(
+    attempt: Attempt,
+    topic: Topic,
+    sendAlone: () => Promise<Reply>,
+  ): Promise<Reply> {
     const { signal } = attempt.exchange;
     this.dedicated = signal;
     let reply: Reply | undefined;
@@ -82,6 +106,7 @@ export class LongRequests {
       reply = await sendAlone();
       return reply;
     } finally {
+      // A lock wait ends with its reply, whereas a successful watch has only begun.
       const isOver = topic.isLock || reply?.response.ok !== true;
       if (isOver && this.dedicated === signal) this.dedicated = null;
     }
@@ -174,7 +199,7 @@ class SharedStreams {
     for (const subscription of added) this.waiting.delete(subscription);
     const moved = choice.merged.flatMap(({ subscriptions }) => subscriptions);
     // Failed moves have left too many connections open, so these close before the new one opens.
-    if (open.filter(isPartial).length > this.connectionsMax + 1) {
+    if (open.filter(hasCapacity).length > this.connectionsMax + 1) {
       for (const subscription of moved) subscription.leaveSlots();
     }
     const onChanged = () => this.onChanged();
@@ -194,14 +219,14 @@ class SharedStreams {
    * rebuilding the smaller ones has cost as much as moving it, so large ones rarely move.
    */
   private choose(open: readonly Connection[], addedBytes: number): Choice | null {
-    const partial = open.filter(isPartial).sort((one, other) => one.size - other.size);
+    const candidates = open.filter(hasCapacity).sort((one, other) => one.size - other.size);
     const merged: Connection[] = [];
     let bytes = addedBytes;
     let size = 0;
     let cost = 0;
     const isOverLimit = () =>
-      bytes <= FULL_BYTES && partial.length - merged.length >= this.connectionsMax;
-    for (const connection of partial) {
+      bytes <= FULL_BYTES && candidates.length - merged.length >= this.connectionsMax;
+    for (const connection of candidates) {
       if (!isOverLimit() && cost < connection.size) break;
       if (connection.isStale) continue;
       if (bytes + connection.bytes > REQUEST_BYTES_MAX || !connection.isSettled) break;
@@ -215,11 +240,13 @@ class SharedStreams {
 }
 
 interface Choice {
+  /** The connections whose subscriptions move to the new one. */
   readonly merged: readonly Connection[];
+  /** How many subscriptions have been sent again to build the new one, including earlier merges. */
   readonly cost: number;
 }
 
-const isPartial = ({ bytes }: Connection): boolean => bytes <= FULL_BYTES;
+const hasCapacity = ({ bytes }: Connection): boolean => bytes <= FULL_BYTES;
 
 /** Selects a connection to replace. Only one is replaced at a time. */
 function chooseWasteful(open: readonly Connection[]): Choice | null {
