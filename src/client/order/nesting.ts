@@ -1,4 +1,7 @@
-/** Finds the function of `update` or `transact` that is making a call, across all clients. */
+/**
+ * Finds the function of `update` or `transact` that is making a call, across all clients.
+ * `bypass.ts` shows how the depth of such a nested call prevents a deadlock.
+ */
 import { bun } from "../../base/bun";
 import { createAsyncStorage } from "../http/host";
 import type { Access } from "./call-index";

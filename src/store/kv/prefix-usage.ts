@@ -46,7 +46,14 @@ interface OpenPrefix extends Tally {
 
 const sizeOf = ({ historyBytes, keyBytes }: KeyUsage): number => keyBytes + historyBytes;
 
-/** Measures the keys and their history at the view's revision. The view must not be pinned yet. */
+/**
+ * Measures the keys and their history at the view's revision. The history has two lower bounds:
+ * `compactedRevision` is the oldest readable revision, and `eventsFrom` is the oldest whose changes
+ * are retained. A compaction makes them equal. In a new history, `eventsFrom` is one higher.
+ *
+ * `ReadRunner` pins the view before the scan first pauses, which protects the view's revisions from
+ * compaction. It must not be pinned earlier, because the scan first extends it to all the history.
+ */
 export function* measurePrefixes(
   view: ReadView,
   query: PrefixQuery,
@@ -63,7 +70,8 @@ export function* measurePrefixes(
     for (let count = 1; slot !== NO_SLOT; count++, slot = versions.before(slot)) {
       const { byteLength, deadlineMs, isTombstone, modRevision } = versions.open(slot);
       const isCurrent = count === 1 && !isTombstone;
-      // Compaction frees everything before such a version, and also the version if it is a delete.
+      // A version from before `eventsFrom` is the last to count, because compaction frees all older
+      // ones. If it is a tombstone, compaction frees it too.
       const isCompacted = modRevision < eventsFrom;
       if (isCurrent) {
         tally.keys = 1;
@@ -72,7 +80,7 @@ export function* measurePrefixes(
         tally.historyBytes += byteLength + VERSION_BYTES;
       }
       if (isCompacted) break;
-      // Any other version may be freed during a pause.
+      // The loop continues from `slot`, so it pauses only at a version that the pin surely retains.
       const isPinned = modRevision > compactedRevision;
       if (count % VERSIONS_PER_UNIT === 0 && isPinned) yield 1;
     }

@@ -23,18 +23,19 @@ export interface ScanEnd {
   readonly batch: number;
   /** That batch, if its header is intact. */
   readonly openBatch: OpenBatch | null;
-  readonly stopReason: "eof" | "truncated" | "damaged" | "unexpected";
+  /** `eof` is the normal end. `log-rules.ts` defines the three kinds of bad record. */
+  readonly stopReason: "eof" | "cut" | "corrupt" | "misplaced";
   readonly detail: string;
 }
 
 /** Replays a segment up to its end or its first invalid record. */
 export function scanSegment(segment: Segment, bytes: Uint8Array, log: ReplayedLog): ScanEnd {
   if (!segment.hasHead) {
-    const stopReason = bytes.length < FIRST_BATCH_OFFSET ? "truncated" : "damaged";
+    const stopReason = bytes.length < FIRST_BATCH_OFFSET ? "cut" : "corrupt";
     return stop(null, 0, log, stopReason, "invalid segment header");
   }
   const mismatch = log.beginSegment(segment.head);
-  if (mismatch) return stop(null, 0, log, "unexpected", mismatch);
+  if (mismatch) return stop(null, 0, log, "misplaced", mismatch);
   return scanRecords(segment, bytes, log, { offset: FIRST_BATCH_OFFSET, openBatch: null });
 }
 
@@ -50,16 +51,15 @@ export function scanRecords(
   for (let { offset } = start; ; offset = reader.recordEnd(offset)) {
     const check = reader.checkRecord(offset);
     if (check === "absent") return stopAtZeros(batch, offset, log, bytes);
-    if (check === "cut")
-      return stop(batch, offset, log, "truncated", "the file ends within a record");
+    if (check === "cut") return stop(batch, offset, log, "cut", "the file ends within a record");
     if (check === "damaged") {
-      return stop(batch, offset, log, "damaged", "record checksum mismatch");
+      return stop(batch, offset, log, "corrupt", "record checksum mismatch");
     }
 
     const header = readBatchHeader(reader, offset);
     if (header) {
       if (isIncomplete(batch) || !log.continuesWith(header)) {
-        return stop(batch, offset, log, "unexpected", `batch ${header.number} is out of order`);
+        return stop(batch, offset, log, "misplaced", `batch ${header.number} is out of order`);
       }
       log.applyHeader(header);
       batch = { header, offset, taken: 0 };
@@ -68,7 +68,7 @@ export function scanRecords(
 
     const entry = entryAt(reader, offset);
     if (!batch || !entry || !belongsToBatch(entry, batch)) {
-      return stop(batch, offset, log, "unexpected", "an intact record is not the expected entry");
+      return stop(batch, offset, log, "misplaced", "an intact record is not the expected entry");
     }
     if (batch.taken === 0) log.beginBatch(batch.header, batch.offset);
     log.addEntry(entry, segment.sequence, offset);
@@ -97,12 +97,12 @@ function stopAtZeros(
   log: ReplayedLog,
   bytes: Uint8Array,
 ): ScanEnd {
-  if (!isZero(bytes, offset)) return stop(batch, offset, log, "damaged", "zeros between records");
+  if (!isZero(bytes, offset)) return stop(batch, offset, log, "corrupt", "zeros between records");
   const followsHeader = batch?.taken === 0;
   if (!followsHeader) return stop(batch, offset, log, "eof", "");
   // The header must be removed, or new entries after it would be read as part of its batch. If
   // the file is too short for another record, it was truncated, because segments end in zeros.
-  const stopReason = bytes.length - offset < RECORD_HEADER_BYTES ? "truncated" : "damaged";
+  const stopReason = bytes.length - offset < RECORD_HEADER_BYTES ? "cut" : "corrupt";
   return stop(batch, offset, log, stopReason, "a batch has none of its entries");
 }
 

@@ -13,6 +13,9 @@
  *     passes a damaged header         always                    if a record follows it
  *     passes a damaged entry          if its end is provable    if both its lengths are intact
  *     passes one of unknown kind      yes                       no
+ *
+ * A record has two lengths: the one that it states, and the one that its payload implies. Its end
+ * is provable if they agree, or if the checksum confirms one of them (`log/record-bounds.ts`).
  */
 import type { ByteReader } from "../../codec/byte-reader";
 import type { Term } from "../../model/types";
@@ -118,9 +121,10 @@ abstract class RecordWalk {
     const isInOrder = header === null ? this.#takeEntry() : this.#takeHeader(header);
     if (!isInOrder) {
       this.#noteFlaw({ isMisplaced: true });
-      // A search resumes at `offset`, and must not verify a long record again that is no entry.
-      if (header === null && entryAt(reader, offset) === null)
-        this.offset = reader.recordEnd(offset);
+      // The next walk of a search starts from `this.offset`, and can use a header or an entry
+      // there. Any other record is skipped, or that walk would compute its checksum again.
+      const canStartWalk = header !== null || entryAt(reader, offset) !== null;
+      if (!canStartWalk) this.offset = reader.recordEnd(offset);
       return false;
     }
     this.offset = reader.recordEnd(offset);

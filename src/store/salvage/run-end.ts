@@ -3,12 +3,12 @@
  * run may be a part of the log, or only a log file that a client has stored as a value. Its end
  * shows which: in the middle of a segment, only further damage can stop a real run.
  *
- *     what follows its last intact record       stopped by damage?
- *     [ent|xxxxxxxx    a damaged record         yes
- *     |xxxxxxxx        a lost sector            yes
- *     [ent             the end of the file      yes
- *     000000|0000      unused space             no, because the zeros begin within a sector
- *     ..[entry]        an unrelated record      no, because the real log continues there
+ *        what follows its last intact record       stopped by damage?
+ *     1  [ent             the end of the file      yes
+ *     2  [ent|xxxxxxxx    a damaged record         yes
+ *     3  ..[entry]        an unrelated record      no, because the real log continues there
+ *     4  |xxxxxxxx        a lost sector            yes
+ *     5  000000|0000      unused space             no, because the zeros begin within a sector
  *
  * `|` is the boundary of a sector. A disk loses only whole sectors.
  */
@@ -23,14 +23,17 @@ const LENGTH_BYTES = 4;
 /** `findRecordStart` recognizes a record by its first bytes, up to here. */
 const RECOGNIZED_BYTES = RECORD_HEADER_BYTES + 4;
 
+/** Returns true if damage stopped the run, so that it may be a real part of the log. */
 export function endsInDamage(walk: SearchWalk, reader: ByteReader): boolean {
   const { isAfterDamage, lastFlaw, offset } = walk;
   const isFileCut = offset + BATCH_HEADER_BYTES > reader.bytes.length;
-  if (isAfterDamage || isFileCut) return true;
+  if (isFileCut) return true; // Case 1.
+  if (isAfterDamage) return true; // Case 2, where the walk has passed the record.
   const nextRecord = findRecordStart(reader, offset, offset + SECTOR_BYTES - RECORD_HEADER_BYTES);
-  if (nextRecord === null) return isAtLostSector(reader, offset);
-  const isUnrelatedRecord = nextRecord !== offset || lastFlaw?.isMisplaced === true;
-  return !isUnrelatedRecord;
+  const isAtDamagedRecord = nextRecord === offset && !lastFlaw?.isMisplaced;
+  if (isAtDamagedRecord) return true; // Case 2, where it has stopped before the record.
+  if (nextRecord !== null) return false; // Case 3.
+  return isAtLostSector(reader, offset); // Case 4 if true, and otherwise case 5.
 }
 
 /** Whether a destroyed sector can explain that no record is recognizable at `offset`. */

@@ -34,7 +34,8 @@ const HAS_NO_LEASED_KEYS = { target: "lease", operand: NO_LEASE } as const;
 /**
  * The stricter test of earlier releases. A transaction with an idempotency key must keep it, or a
  * retry during an upgrade fails with `idempotency_mismatch`. A false "not empty" is harmless,
- * because such a request puts its entry in either case, and then reads the queue.
+ * because only a request with `waitMs > 0` uses the key here. It puts its entry whether or not the
+ * queue is empty, and then reads the queue.
  */
 const HAS_NO_KEYS = { target: "create", operand: 0 } as const;
 

@@ -12,6 +12,7 @@
  * at 25 s, and resigns at 26 s. One follower suffices for a quorum, so the estimate is 25 s.
  *
  * Each time is a `Moment`, an estimate with bounds. `NEVER` means that no record shows the event.
+ * Such a moment can still have a finite `earliestMs`, from which it may have happened unrecorded.
  */
 import type { Transition } from "../../../client/index";
 import { causeOf } from "../causes";
@@ -62,9 +63,12 @@ export function estimateLastCommit(
   const isTransfer = resigned !== null && causeOf(resigned, "transferring", "leaving") !== null;
   if (isTransfer && resigned.wall_ms <= quorumLoss.atMs) return around(resigned.wall_ms);
 
+  // `earliest` combines each bound separately, so the lower bound of a merely possible loss would
+  // blur the time of a recorded event. That bound is used only if no event explains the end.
+  const recordedQuorumLoss = quorumLoss.atMs === NEVER_MS ? NEVER : quorumLoss;
   const firstEvent = earliest([
     findExit(leadership, absences),
-    quorumLoss.atMs === NEVER_MS ? NEVER : quorumLoss,
+    recordedQuorumLoss,
     dateResignation(resigned, quorumLoss),
   ]);
   const explainsEnd = firstEvent.atMs !== NEVER_MS && firstEvent.atMs <= replacedMs;
@@ -81,9 +85,13 @@ function findExit({ began, followers, leader }: Leadership, absences: readonly A
   const isAfterFirstCommit = ({ start, toMs }: Absence): boolean =>
     toMs > began.atMs && start.latestMs >= began.earliestMs;
   const isExit = ({ kind, toMs }: Absence): boolean => {
-    if (kind !== "silent") return kind !== "frozen";
-    // A leader that did not respond has continued its term if a node followed it afterwards.
-    return !followers.some(({ fromMs }) => fromMs >= toMs - UNNOTICED_MS_MAX);
+    // A `frozen` process was only paused.
+    if (kind === "frozen") return false;
+    // A `silent` node stopped responding, and its journal is not available. It has continued its
+    // term if a node followed it afterwards.
+    const hasContinued =
+      kind === "silent" && followers.some(({ fromMs }) => fromMs >= toMs - UNNOTICED_MS_MAX);
+    return !hasContinued;
   };
   const exits = absences.filter(
     (each) => each.node === leader && isAfterFirstCommit(each) && isExit(each),
@@ -108,14 +116,16 @@ function findQuorumLoss(
     // A node without records is assumed to have followed for as long as the others.
     const followingEnd = instant(Math.min(following?.toMs ?? followedUntilMs, records.endMs));
     const endsFollowing = (absence: Absence): boolean => {
+      // `left` is the transition that ended the following. It is null if the records end first.
       const isAfterLastRecord = following?.left === null && absence.fromMs >= following.toMs;
       return isAfterLastRecord || overlaps(absence, followingEnd, CLOSE_MS_MAX);
     };
-    // If the node's journal shows its restart, it would also show that the node followed again.
-    const mayHaveRejoined = ({ ending, toMs }: Absence): boolean =>
-      ending !== "started" && toMs < ledUntilMs;
+    // A node that returned during the leadership may have followed again. But if the absence ends
+    // with a start that its journal shows (`started`), that journal would show the following too.
+    const isFinal = ({ ending, toMs }: Absence): boolean =>
+      toMs >= ledUntilMs || ending === "started";
     const final = absences.filter(
-      (each) => each.node === id && endsFollowing(each) && !mayHaveRejoined(each),
+      (each) => each.node === id && endsFollowing(each) && isFinal(each),
     );
     return earliest([lastContact(following?.left ?? null), ...final.map(({ start }) => start)]);
   };
