@@ -4,7 +4,7 @@
  * A download shows the state at its start, so values that are overwritten meanwhile stay in memory.
  * Their size is estimated by the growth of the log, up to the size of that state. For example, a
  * backup counts 2 MiB for its buffers at first, and up to 12 MiB after 10 MiB of writes. If the
- * downloads outgrow the budget, those whose clients have stalled are aborted.
+ * downloads other than the largest outgrow the budget, stalled ones are aborted.
  */
 import { RequestError } from "../../model/errors";
 import { ETCD_SNAPSHOTS_MAX } from "../../model/limits";

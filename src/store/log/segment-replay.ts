@@ -1,3 +1,8 @@
+/**
+ * Reads the records of one segment into a `ReplayedLog` at startup. Normally, each batch header is
+ * followed by its entries, and zeros end the segment. The replay stops at anything else, and
+ * `log-replay.ts` decides how to continue.
+ */
 import { ByteReader, isZero, MalformedError } from "../../codec/byte-reader";
 import { RECORD_HEADER_BYTES } from "../../codec/byte-writer";
 import { decodeEntryAt } from "../../codec/entries";
