@@ -90,6 +90,15 @@ const usualRows = (columns: Columns): readonly Row[] =>
 const arrivalRows = (columns: Columns): readonly Row[] =>
   rows(ARRIVALS, ["p50Ms", "p99Ms"], columns);
 
+const secureFleetRows = (prefix: string): readonly Row[] => [
+  ...rows(
+    ["arrival", "leader killed", "full restart"].map((event) => `${prefix}, ${event}`),
+    ["servedMs", "instanceCpuUs", "instanceConnections", "leasesLost", "elections"],
+    ON_ETCD,
+  ),
+  ...rows([`${prefix}, at rest`], ["instanceKiB"], ON_ETCD),
+];
+
 const quietRows = (columns: Columns, remark = ""): readonly Row[] => [
   ...rows(["sets, new processes", "gets, new processes"], ["p50Ms", "p95Ms"], columns, remark),
   ...rows(AFTER_REST, ["p50Ms", "p95Ms"], columns, remark),
@@ -210,15 +219,14 @@ export const TABLES: readonly Table[] = [
   {
     id: "secure-fleet",
     title: "A fleet with TLS and an account",
-    rows: [
-      ...rows(
-        ["TLS, arrival", "TLS, leader killed", "TLS, full restart"],
-        ["servedMs", "instanceCpuUs", "instanceConnections", "leasesLost", "elections"],
-        ON_ETCD,
-      ),
-      ...rows(["TLS, at rest"], ["instanceKiB"], ON_ETCD),
-    ],
+    rows: secureFleetRows("TLS"),
     headlines: ["TLS, full restart: time until all are served"],
+  },
+  {
+    id: "secure-etcd-fleet",
+    title: "A fleet with TLS on etcd's API",
+    rows: secureFleetRows("etcd's API"),
+    headlines: [],
   },
   {
     id: "kubernetes",

@@ -68,8 +68,9 @@ export class Instance {
     this.renewedAtMs = wallMs();
   }
 
+  /** A lease that expires before the registration only delays it, so it does not count. */
   onLeaseLost(): void {
-    this.leasesLost++;
+    if (this.isRegistered) this.leasesLost++;
     this.isRegistered = false;
   }
 }

@@ -1,7 +1,7 @@
 /** Thousands of service instances, each with its own connections, a lease and two watches. */
 
 import type { Contender } from "../contenders";
-import { Fleet } from "../fleet/fleet";
+import { type Driver, Fleet } from "../fleet/fleet";
 import { TTL_MS, wallMs } from "../fleet/instance";
 import { type OutageReport, runOutages } from "../fleet/outages";
 import type { Lab } from "../lab";
@@ -130,10 +130,10 @@ async function measureContender(
 
 async function measureOutages(
   lab: Lab,
-  { create, name }: Contender,
+  { create }: Contender,
+  driver: Driver,
   instances: number | null,
 ): Promise<OutageReport> {
-  const { driver } = name === "etcd" ? ETCD_API : BALSA_API;
   const count = instances ?? SECURE_INSTANCES * (lab.isQuick ? QUICK_SHARE : 1);
   const cluster = await lab.start((folder) => create(folder, { isSecure: true }));
   try {
@@ -141,6 +141,26 @@ async function measureOutages(
   } finally {
     await cluster.stop();
   }
+}
+
+/** Balsa runs once for each of its APIs. etcd's only run is compared with both. */
+async function measureSecureFleets(
+  lab: Lab,
+  contender: Contender,
+  instances: number | null,
+): Promise<void> {
+  const { name } = contender;
+  const measure = (driver: Driver): Promise<OutageReport> =>
+    lab.undisturbed(() => measureOutages(lab, contender, driver, instances));
+  const record = (prefix: string, { instanceKiB, recoveries }: OutageReport): void => {
+    for (const [event, metrics] of Object.entries(recoveries)) {
+      lab.record(`${prefix}, ${event}`, name, 0, metrics);
+    }
+    lab.record(`${prefix}, at rest`, name, 0, { instanceKiB });
+  };
+  const onEtcdApi = await measure("etcd");
+  record("etcd's API", onEtcdApi);
+  record("TLS", name === "etcd" ? onEtcdApi : await measure("http"));
 }
 
 /** The contenders run one after the other, because a fleet at rest needs much of the machine. */
@@ -159,13 +179,7 @@ export async function measureFleet(
       if (leasesLost > 0) lab.fail(`fleet, ${name}: ${leasesLost} leases lost`);
       // The start and the resume overload a small machine, so an election is one of the results.
       lab.record("a fleet", name, 0, { elections });
-      const { instanceKiB, recoveries } = await lab.undisturbed(() =>
-        measureOutages(lab, contender, instances),
-      );
-      for (const [event, metrics] of Object.entries(recoveries)) {
-        lab.record(`TLS, ${event}`, name, 0, metrics);
-      }
-      lab.record("TLS, at rest", name, 0, { instanceKiB });
+      await measureSecureFleets(lab, contender, instances);
     } catch (error) {
       lab.fail(`fleet, ${name}: ${error}`);
     }
