@@ -99,6 +99,8 @@ const FRAME_HEADER_BYTES = 5;
 
 export function grpcClient({ called, etcdPort, tls, token }: Target): EtcdClient {
   const session = connect(`https://127.0.0.1:${etcdPort}`, tls);
+  // Each open call fails with the same error.
+  session.on("error", () => {});
   return {
     [Symbol.dispose]: () => session.destroy(),
     call: (name, ...requests) =>

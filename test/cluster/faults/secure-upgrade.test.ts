@@ -1,0 +1,161 @@
+/** Upgrades a cluster with TLS and accounts from the last release, and rolls it back. */
+import { expect, test } from "bun:test";
+import { rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { createClient } from "../../../src/client";
+import { RELEASES } from "../../released/releases";
+import { credentialsOf } from "../../support/certificates";
+import { EVENT_MS_MAX } from "../../support/timeouts";
+import { until } from "../../support/until";
+import { Cluster } from "../harness/cluster";
+import { pause } from "../harness/deadline";
+import { checkOutVersion, hasVersion } from "../harness/earlier-version";
+import { freePort } from "../harness/ports";
+import { grpcClient, httpClient } from "./leaks/connections";
+
+const RELEASE = RELEASES.at(-1);
+const RETRYING = { retriesErrors: true, intervalMs: 100 };
+const TTL_SECONDS = 20;
+const WRITERS = 6;
+
+function createCluster(version, etcdPorts) {
+  const { ca, cert, key } = credentialsOf({ hosts: ["127.0.0.1", "node-1", "node-2", "node-3"] });
+  const files = { "tls-cert": cert, "tls-key": key, "tls-client-ca": ca, "peer-tls-ca": ca };
+  const cluster = new Cluster({
+    version,
+    flags: (folder) => [
+      ...Object.keys(files).flatMap((flag) => [`--${flag}`, join(folder, flag)]),
+      ...["--snapshot-entries", "300", "--election-timeout", "1500ms"],
+    ],
+    flagsOf: (id) => ["--etcd", `127.0.0.1:${etcdPorts[id - 1]}`],
+  });
+  for (const [flag, text] of Object.entries(files)) writeFileSync(join(cluster.folder, flag), text);
+  return cluster;
+}
+
+/** A target has the ports of one node, and the credentials for them. */
+function clientOf(targets) {
+  const [{ tls, token }] = targets;
+  const endpoints = targets.map(({ apiPort }) => `https://127.0.0.1:${apiPort}`);
+  return createClient({ ...tls, endpoints, token, timeoutMs: EVENT_MS_MAX });
+}
+
+const lockOverHttp = (targets, name, work) =>
+  clientOf(targets).lock(name, work, { ttlMs: TTL_SECONDS * 1000 });
+
+/** Repeats each call on the next node, with the same lease, until one responds. */
+async function lockOverGrpc(targets, name, work) {
+  const call = async (method, request) => {
+    for (let attempt = 0; ; attempt++) {
+      using connection = grpcClient(targets[attempt % targets.length]);
+      try {
+        return await connection.call(method, request);
+      } catch (error) {
+        if (attempt === 50) throw error;
+        await pause(RETRYING.intervalMs);
+      }
+    }
+  };
+  const { ID } = await call("Lease/LeaseGrant", { TTL: TTL_SECONDS });
+  const renew = async () => {
+    expect(Number((await call("Lease/LeaseKeepAlive", { ID })).TTL)).toBeGreaterThan(0);
+    await pause(1000);
+  };
+  await whileRepeating([renew], async () => {
+    const { key } = await call("Lock/Lock", { name: Buffer.from(name), lease: ID });
+    await work();
+    await call("Lock/Unlock", { key });
+  });
+}
+
+/** Repeats each step until `scenario` ends. Throws if a step fails. */
+async function whileRepeating(steps, scenario) {
+  let isOver = false;
+  const end = () => {
+    isOver = true;
+  };
+  const repeat = async (step) => {
+    while (!isOver) await step();
+  };
+  await Promise.all([scenario().finally(end), ...steps.map(repeat)]).finally(end);
+}
+
+/**
+ * Holds a lock during `scenario`, and lets two waiters on each port get it afterwards. Those on
+ * HTTP keep their positions. An interrupted `Lock` leaves the queue, so its retry joins the end.
+ */
+async function whileLocked(targets, name, lock, scenario) {
+  const client = clientOf(targets);
+  const readTokens = async () => {
+    const { holder, waiting } = await client.lockQueue(name);
+    return [holder, ...waiting].map(({ token }) => token);
+  };
+  const order = [];
+  const waits = [];
+  await lock(targets, name, async () => {
+    for (const [at, wait] of [lockOverGrpc, lockOverHttp, lockOverGrpc, lockOverHttp].entries()) {
+      const rotated = [...targets.slice(at), ...targets.slice(0, at)];
+      waits.push(wait(rotated, name, () => order.push(at)));
+      await until(async () => (await readTokens()).length === at + 2, RETRYING);
+    }
+    const [holder, , firstOnHttp, , secondOnHttp] = await readTokens();
+    await scenario();
+    expect(order).toEqual([]);
+    const tokens = await readTokens();
+    expect(tokens[0]).toBe(holder);
+    expect(tokens).toEqual(expect.arrayContaining([firstOnHttp, secondOnHttp]));
+  });
+  await Promise.all(waits);
+  expect(order.toSorted()).toEqual([0, 1, 2, 3]);
+  expect(order.indexOf(1)).toBeLessThan(order.indexOf(3));
+}
+
+/** Each increment must be applied exactly once. */
+function createWriter(targets, key) {
+  const client = clientOf(targets);
+  let count = 0;
+  return async () => {
+    expect(await client.increment(key)).toBe(++count);
+    expect((await client.get(key)).value).toBe(count);
+    await pause(10);
+  };
+}
+
+/** Each restarted node must enforce the accounts, and then leads for a while. */
+async function restartAll(cluster, targets, version) {
+  for (const [at, node] of cluster.nodes.entries()) {
+    expect(await node.stop()).toBe(0);
+    cluster.restarted(node, { version });
+    const { call } = httpClient(targets[at]);
+    await until(() => call("GET /v1/kv"), RETRYING);
+    await httpClient({ ...targets[at], token: "" }).call("GET /v1/kv", undefined, { status: 401 });
+    await until(() => call("POST /v1/cluster/transfer-leadership", { to: node.id }), RETRYING);
+    await pause(3000);
+  }
+}
+
+test.skipIf(!hasVersion(RELEASE))("writes, and locks on both ports, survive", async () => {
+  await using cleanup = new AsyncDisposableStack();
+  const released = checkOutVersion(RELEASE);
+  cleanup.defer(() => rmSync(released, { recursive: true, force: true }));
+  const etcdPorts = [freePort(), freePort(), freePort()];
+  const cluster = createCluster(released, etcdPorts);
+  cleanup.defer(() => cluster.dispose());
+  cluster.start();
+  const tls = credentialsOf({ name: "client", isServer: false });
+  const anonymous = cluster.nodes.map(({ apiPort }, at) => {
+    return { apiPort, etcdPort: etcdPorts[at], tls, token: "", called: new Set() };
+  });
+  await clientOf(anonymous).set("started", true);
+  const { administrator } = await clientOf(anonymous).accounts.enable();
+  const targets = anonymous.map((target) => ({ ...target, token: administrator.token }));
+
+  const writers = Array.from({ length: WRITERS }, (_, at) => createWriter(targets, `count/${at}`));
+  const upgradeAndRollBack = async () => {
+    await restartAll(cluster, targets, undefined);
+    await restartAll(cluster, targets, released);
+  };
+  await whileLocked(targets, "http", lockOverHttp, () =>
+    whileLocked(targets, "grpc", lockOverGrpc, () => whileRepeating(writers, upgradeAndRollBack)),
+  );
+});
