@@ -1,16 +1,15 @@
 /** Upgrades a cluster with TLS and accounts from the last release, and rolls it back. */
 import { expect, test } from "bun:test";
-import { rmSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
+import { rmSync } from "node:fs";
 import { createClient } from "../../../src/client";
 import { RELEASES } from "../../released/releases";
 import { credentialsOf } from "../../support/certificates";
 import { EVENT_MS_MAX } from "../../support/timeouts";
 import { until } from "../../support/until";
-import { Cluster } from "../harness/cluster";
 import { pause } from "../harness/deadline";
 import { checkOutVersion, hasVersion } from "../harness/earlier-version";
 import { freePort } from "../harness/ports";
+import { createSecureCluster } from "../harness/secure-cluster";
 import { grpcClient, httpClient } from "./leaks/connections";
 
 const RELEASE = RELEASES.at(-1);
@@ -19,18 +18,11 @@ const TTL_SECONDS = 20;
 const WRITERS = 6;
 
 function createCluster(version, etcdPorts) {
-  const { ca, cert, key } = credentialsOf({ hosts: ["127.0.0.1", "node-1", "node-2", "node-3"] });
-  const files = { "tls-cert": cert, "tls-key": key, "tls-client-ca": ca, "peer-tls-ca": ca };
-  const cluster = new Cluster({
+  return createSecureCluster({
     version,
-    flags: (folder) => [
-      ...Object.keys(files).flatMap((flag) => [`--${flag}`, join(folder, flag)]),
-      ...["--snapshot-entries", "300", "--election-timeout", "1500ms"],
-    ],
+    flags: () => ["--snapshot-entries", "300", "--election-timeout", "1500ms"],
     flagsOf: (id) => ["--etcd", `127.0.0.1:${etcdPorts[id - 1]}`],
   });
-  for (const [flag, text] of Object.entries(files)) writeFileSync(join(cluster.folder, flag), text);
-  return cluster;
 }
 
 /** A target has the ports of one node, and the credentials for them. */

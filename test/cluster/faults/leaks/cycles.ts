@@ -1,11 +1,11 @@
 /** A cluster with a probe in each node, which serves rounds of calls through changes of leader. */
-import { existsSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { TIMEOUT_MS_DEFAULT } from "../../../../src/model/limits";
-import { credentialsOf } from "../../../support/certificates";
 import { until } from "../../../support/until";
-import { Cluster } from "../../harness/cluster";
+import type { Cluster } from "../../harness/cluster";
 import { pause } from "../../harness/deadline";
+import { createSecureCluster } from "../../harness/secure-cluster";
 import { preloading } from "../../harness/wrappers";
 import { clientOf, httpClient, type Target } from "./connections";
 import { runRound } from "./round";
@@ -15,13 +15,8 @@ const RETRYING = { retriesErrors: true, intervalMs: 100 };
 
 /** Node 1 serves all calls, and is the one that is measured. */
 export function createCluster(etcdPort: number, probe: string, environment = {}): Cluster {
-  const { ca, cert, key } = credentialsOf({ hosts: ["127.0.0.1", "node-1", "node-2", "node-3"] });
-  const files = { "tls-cert": cert, "tls-key": key, "tls-client-ca": ca, "peer-tls-ca": ca };
-  const cluster = new Cluster({
-    flags: (folder) => [
-      ...Object.keys(files).flatMap((flag) => [`--${flag}`, join(folder, flag)]),
-      ...["--election-timeout", "3s", "--audit-log", join(folder, "audit")],
-    ],
+  return createSecureCluster({
+    flags: (folder) => ["--election-timeout", "3s", "--audit-log", join(folder, "audit")],
     flagsOf: (id) => (id === 1 ? ["--etcd", `127.0.0.1:${etcdPort}`] : []),
     // Some of the lowered bounds must be equal on all nodes.
     wrapper: (_, folder) =>
@@ -30,8 +25,6 @@ export function createCluster(etcdPort: number, probe: string, environment = {})
         PROBE_FILE: join(folder, "probe"),
       }),
   });
-  for (const [flag, text] of Object.entries(files)) writeFileSync(join(cluster.folder, flag), text);
-  return cluster;
 }
 
 export async function enableAccounts(anonymous: Target): Promise<Target> {
