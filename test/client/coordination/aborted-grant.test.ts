@@ -63,13 +63,13 @@ test.each([
   expect(await leases()).toEqual([]);
 });
 
-test("calls that share their options do not revoke each other's leases", async () => {
+test("an aborted grant with the caller's own idempotency key can be repeated", async () => {
   const { abortAfter, client, leases, network, serve, signal } = world();
-  const options = { idempotencyKey: "of-another-write", signal };
-  const { lease } = await network.settle(client.leases.grant(60_000, options));
+  const grant = (options) => client.leases.grant(60_000, { ...options, idempotencyKey: "mine" });
   network.script(A, abortAfter(serve), "up");
-  await expect(network.settle(client.leases.grant(60_000, options))).rejects.toMatchObject(ABORTED);
-  expect(await leases()).toMatchObject([{ lease }]);
+  await expect(network.settle(grant({ signal }))).rejects.toMatchObject(ABORTED);
+  const [{ lease }] = await leases();
+  expect(await network.settle(grant({}))).toMatchObject({ lease });
 });
 
 test("an outage delays the abort by half a second, and the requests stop after 3 s", async () => {
