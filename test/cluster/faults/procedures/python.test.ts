@@ -76,8 +76,47 @@ for value in range(1, 10):
     if value == 5:
         kill()
     add(value)
-while call("GET", "/v1/kv?prefix=tasks/")["items"]:
+while any("/idle/" not in item["key"] for item in call("GET", "/v1/kv?prefix=tasks/")["items"]):
     time.sleep(0.05)
 print(json.dumps(sorted(done)))`,
   [0, 1, 2, 3, 4, 5, 6, 7, 8, 9],
+);
+
+pythonTest(
+  "a job wakes one of twenty idle workers",
+  `
+done, wakeups, plain_watch = threading.Semaphore(0), [], watch
+def watch(prefix, after):
+    for change in plain_watch(prefix, after):
+        wakeups.append(change)
+        yield change
+for name in range(20):
+    threading.Thread(target=work, args=(name, lambda _: done.release()), daemon=True).start()
+for value in range(10):
+    while len(call("GET", "/v1/kv?prefix=tasks/idle/")["items"]) < 20:
+        time.sleep(0.05)
+    add(value)
+    done.acquire()
+print(json.dumps(len(wakeups) <= 10))`,
+  true,
+);
+
+pythonTest(
+  "an idle worker survives the loss of its lease, and takes over from a dead one",
+  `
+done = []
+dead = call("POST", "/v1/locks/tasks%2Fidle", {"ttl": "5m"})
+def next_waiter():
+    while not (waiting := call("GET", "/v1/locks/tasks%2Fidle")["waiting"]):
+        time.sleep(0.05)
+    return waiting[0]
+threading.Thread(target=work, args=("a", done.append), daemon=True).start()
+call("DELETE", "/v1/leases/" + next_waiter()["lease"])
+next_waiter()
+add("job")
+call("DELETE", "/v1/leases/" + dead["lease"])
+while not done:
+    time.sleep(0.05)
+print(json.dumps(done))`,
+  ["job"],
 );
