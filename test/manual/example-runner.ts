@@ -19,7 +19,7 @@ export function serveEachTest() {
     served.client = createClient({ endpoints: [server.url.origin] });
   });
   afterAll(() => server.stop(true));
-  return served;
+  return Object.assign(served, { endpoint: server.url.origin });
 }
 
 /** Runs TypeScript as the body of an async function, with the names in `scope` defined. */
