@@ -76,7 +76,7 @@ for value in range(1, 10):
     if value == 5:
         kill()
     add(value)
-while any("/idle/" not in item["key"] for item in call("GET", "/v1/kv?prefix=tasks/")["items"]):
+while call("GET", "/v1/kv?prefix=tasks/")["items"]:
     time.sleep(0.05)
 print(json.dumps(sorted(done)))`,
   [0, 1, 2, 3, 4, 5, 6, 7, 8, 9],
@@ -91,7 +91,8 @@ def watch(prefix, after):
         wakeups.append(change)
         yield change
 for name in range(20):
-    threading.Thread(target=work, args=(name, lambda _: done.release()), daemon=True).start()
+    args = (name, lambda _: done.release(), claim_in_turn)
+    threading.Thread(target=work, args=args, daemon=True).start()
 for value in range(10):
     while len(call("GET", "/v1/kv?prefix=tasks/idle/")["items"]) < 20:
         time.sleep(0.05)
@@ -110,7 +111,7 @@ def next_waiter():
     while not (waiting := call("GET", "/v1/locks/tasks%2Fidle")["waiting"]):
         time.sleep(0.05)
     return waiting[0]
-threading.Thread(target=work, args=("a", done.append), daemon=True).start()
+threading.Thread(target=work, args=("a", done.append, claim_in_turn), daemon=True).start()
 call("DELETE", "/v1/leases/" + next_waiter()["lease"])
 next_waiter()
 add("job")
