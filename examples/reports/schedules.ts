@@ -20,11 +20,16 @@ function plan({ version, cron, timezone }: Schedule, afterMs: number): State {
   return { version, cron, timezone, afterMs, dueAtMs: next?.getTime() ?? null };
 }
 
-async function save(tx: Transaction, name: string, state: State, nowMs: number) {
-  tx.set(`schedules/${name}`, state);
+/** Writes nothing if the tick exists. */
+async function addTick(tx: Transaction, name: string, state: State, nowMs: number) {
   if (state.dueAtMs === null) return;
   const delayMs = Math.max(0, state.dueAtMs - nowMs);
   await tx.queue("ticks").add(name, { id: tickId(name, state), delayMs });
+}
+
+async function save(tx: Transaction, name: string, state: State, nowMs: number) {
+  tx.set(`schedules/${name}`, state);
+  await addTick(tx, name, state, nowMs);
 }
 
 /** Has no effect if a higher version is stored, so every process can call it at startup. */
@@ -35,7 +40,8 @@ export function setSchedule(client: Namespace, name: string, schedule: Schedule,
     if (old?.version === schedule.version) {
       const isSame = old.cron === schedule.cron && old.timezone === schedule.timezone;
       if (!isSame) throw new Error(`the schedule ${name} has changed, so raise its version`);
-      return save(tx, name, old, now()); // Restores a tick that was deleted by hand.
+      // Rewriting the schedule would make processes that start together conflict with each other.
+      return addTick(tx, name, old, now()); // Restores a tick that was deleted by hand.
     }
     const state = plan(schedule, Math.max(now(), old?.afterMs ?? 0));
     if (schedule.cron !== null && !state.dueAtMs) throw new Error(`${schedule.cron} is never due`);

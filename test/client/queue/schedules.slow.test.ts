@@ -108,6 +108,20 @@ test("processes that start at once add one job for each due time", async () => {
   expect(await balsa.client.queue("ticks").counts()).toMatchObject({ delayed: 1, dead: 0 });
 }, 120_000);
 
+test("each of 80 processes that set a schedule at once needs at most two attempts", async () => {
+  await begin();
+  const clients = Array.from({ length: 80 }, () => balsa.createClient());
+  for (const client of clients) {
+    const transact = client.transact.bind(client);
+    client.transact = (work) => transact(work, { maxAttempts: 2 });
+  }
+  for (const version of [1, 1, 2]) {
+    const schedule = { ...MINUTELY, version };
+    await Promise.all(clients.map((client) => setSchedule(client, "digests", schedule, now)));
+    expect((await balsa.client.get("schedules/digests")).version).toBe(version);
+  }
+}, 120_000);
+
 test("a failover and a crash during a tick neither lose nor repeat a run", async () => {
   await begin(3);
   const processes = await Promise.all([startProcess(), startProcess(), startProcess()]);
