@@ -63,13 +63,24 @@ test.each([
   expect(await leases()).toEqual([]);
 });
 
-test("an aborted grant with the caller's own idempotency key can be repeated", async () => {
-  const { abortAfter, client, leases, network, serve, signal } = world();
-  const grant = (options) => client.leases.grant(60_000, { ...options, idempotencyKey: "mine" });
-  network.script(A, abortAfter(serve), "up");
-  await expect(network.settle(grant({ signal }))).rejects.toMatchObject(ABORTED);
-  const [{ lease }] = await leases();
-  expect(await network.settle(grant({}))).toMatchObject({ lease });
+test.each(["mine", 17])(
+  "an aborted grant with the caller's key %p can be repeated",
+  async (key) => {
+    const { abortAfter, client, leases, network, serve, signal } = world();
+    const grant = (options) => client.leases.grant(60_000, { ...options, idempotencyKey: key });
+    network.script(A, abortAfter(serve), "up");
+    await expect(network.settle(grant({ signal }))).rejects.toMatchObject(ABORTED);
+    const [{ lease }] = await leases();
+    expect(await network.settle(grant({}))).toMatchObject({ lease });
+  },
+);
+
+test("locks whose shared options have an idempotency key get a lease each", async () => {
+  const { client, network } = world();
+  const shared = { idempotencyKey: "order-17" };
+  const hold = (token) => network.passes(100).then(() => token);
+  const locks = [1, 2].map(() => client.lock("job", hold, shared));
+  expect(new Set(await network.settle(Promise.all(locks))).size).toBe(2);
 });
 
 test("an outage delays the abort by half a second, and the requests stop after 3 s", async () => {
