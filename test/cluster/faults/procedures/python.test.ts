@@ -18,6 +18,7 @@ async function runPython(cluster: Cluster, script: string): Promise<unknown> {
     env: { ...process.env, BALSA_ENDPOINTS: endpoints.join(), no_proxy: "*" },
     stderr: "inherit",
     timeout: 90_000,
+    killSignal: "SIGKILL",
   });
   return new Response(python.stdout).json();
 }
@@ -113,9 +114,42 @@ def next_waiter():
     return waiting[0]
 threading.Thread(target=work, args=("a", done.append, claim_in_turn), daemon=True).start()
 call("DELETE", "/v1/leases/" + next_waiter()["lease"])
+add("first")
 next_waiter()
-add("job")
+add("second")
 call("DELETE", "/v1/leases/" + dead["lease"])
+while len(done) < 2:
+    time.sleep(0.05)
+print(json.dumps(done))`,
+  ["first", "second"],
+);
+
+pythonTest(
+  "an idle worker revokes its lease on SIGTERM",
+  `
+def terminate():
+    while not call("GET", "/v1/kv?prefix=tasks/idle/")["items"]:
+        time.sleep(0.05)
+    os.kill(os.getpid(), signal.SIGTERM)
+threading.Thread(target=terminate).start()
+with suppress(SystemExit):
+    work("a", print, claim_in_turn)
+print(json.dumps(call("GET", "/v1/leases")["items"]))`,
+  [],
+);
+
+pythonTest(
+  "an idle worker whose lock request fails watches without the lock",
+  `
+done, failed, plain_call = [], threading.Event(), call
+def call(method, path, *args, **options):
+    if not path.startswith("/v1/locks/"):
+        return plain_call(method, path, *args, **options)
+    failed.set()
+    raise ConnectionError("no node could serve the request")
+threading.Thread(target=work, args=("a", done.append, claim_in_turn), daemon=True).start()
+failed.wait()
+add("job")
 while not done:
     time.sleep(0.05)
 print(json.dumps(done))`,
