@@ -2,7 +2,7 @@
 import { describe, expect, test } from "bun:test";
 import { createHash } from "node:crypto";
 import { defaultWindow } from "../../src/machines/raft/progress";
-import { ENROLLMENT, PROGRESS } from "../checker/check-names";
+import { ENROLLMENT, LEARNERS_PROMOTED, PROGRESS } from "../checker/check-names";
 import { applyConditions, DEFAULT_TIMING, MEGABIT, recoveryDelayMs } from "../checker/conditions";
 import { areVoters } from "../checker/liveness/named-nodes";
 import { demandService } from "../checker/liveness/slow-hardware";
@@ -84,6 +84,19 @@ describe.each(Object.entries(HARDWARE))("with %s", (_, hardware) => {
       const boundMs = SOON_MS + recoveryDelayMs(run.scenario.setup);
       demand(ENROLLMENT, () => areVoters(run, kit.nodes), boundMs);
     });
+  });
+});
+
+test("a learner that is much slower than the voters is promoted only when writes pause", () => {
+  play({ syncMs: 1200, hosts: [4] }, {}, ({ demand, kit, run }) => {
+    const on = kit.leader();
+    kit.addMember(kit.join(), { timeoutMs: 30_000 }).wait();
+    for (let writes = 0; writes < 100; writes++) {
+      kit.set("key", `${writes}`, { on }).wait();
+      kit.run(200);
+    }
+    expect(run.configuration.learners).toHaveLength(1);
+    demand(LEARNERS_PROMOTED, () => areVoters(run, kit.nodes), SOON_MS);
   });
 });
 
