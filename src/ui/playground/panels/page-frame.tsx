@@ -96,6 +96,7 @@ function Notice({ player: { notice } }: { player: Player }) {
 function ShareButton({ player }: { player: Player }) {
   const result = useSignal<string | null>(null);
   useEffect(() => {
+    if (result.value === null) return;
     const timer = setTimeout(() => {
       result.value = null;
     }, COPIED_MS);
