@@ -14,13 +14,18 @@ type Nodes = readonly SimulatedNode[];
 /** How long an exempt run stays slow: about four terms. */
 const SAFETY_EXCHANGES = 20;
 
+/** Returns the nodes whose hardware is now within the limits. */
+export function timelyNodes(run: Run, nodes: Nodes): Nodes {
+  // The exemption limits the conditions for the rest of the run.
+  if (run.exemptions.used.has("slowMajority")) return nodes;
+  const hasPeers = nodes.length > 1;
+  return nodes.filter(({ host }) => isWithinLimits(run.scenario.setup, host, hasPeers));
+}
+
 /** Whether slow hardware leaves `healthy` without a majority of the voters within the limits. */
 export function lacksTimelyMajority(run: Run, healthy: Nodes): boolean {
   const { setup } = run.scenario;
-  // The exemption limits the conditions for the rest of the run.
-  if (run.exemptions.used.has("slowMajority")) return false;
-  const hasPeers = healthy.length > 1;
-  const timely = healthy.filter(({ host }) => isWithinLimits(setup, host, hasPeers));
+  const timely = timelyNodes(run, healthy);
   if (timely.length === healthy.length) return false;
   const isFounded = run.globalState.leaders.size > 0;
   return isFounded ? quorumOf(run, timely).spare < 0 : timely.length < majority(setup.nodes);
