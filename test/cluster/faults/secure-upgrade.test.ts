@@ -102,6 +102,12 @@ async function whileLocked(targets, name, lock, scenario) {
   expect(order.indexOf(1)).toBeLessThan(order.indexOf(3));
 }
 
+/** Holds one lock through each port during `scenario`. */
+const whileBothLocked = (targets, name, scenario) =>
+  whileLocked(targets, `${name}-http`, lockOverHttp, () =>
+    whileLocked(targets, `${name}-grpc`, lockOverGrpc, scenario),
+  );
+
 /** Each increment must be applied exactly once. */
 function createWriter(targets, key) {
   const client = clientOf(targets);
@@ -121,6 +127,10 @@ async function restartAll(cluster, targets, version) {
     const { call } = httpClient(targets[at]);
     await until(() => call("GET /v1/kv"), RETRYING);
     await httpClient({ ...targets[at], token: "" }).call("GET /v1/kv", undefined, { status: 401 });
+    using anonymous = grpcClient({ ...targets[at], token: "" });
+    await expect(anonymous.call("KV/Range", { key: Buffer.from("started") })).rejects.toThrow(
+      "user name is empty",
+    );
     await until(() => call("POST /v1/cluster/transfer-leadership", { to: node.id }), RETRYING);
     await pause(3000);
   }
@@ -144,10 +154,9 @@ test.skipIf(!hasVersion(RELEASE))("writes, and locks on both ports, survive", as
 
   const writers = Array.from({ length: WRITERS }, (_, at) => createWriter(targets, `count/${at}`));
   const upgradeAndRollBack = async () => {
-    await restartAll(cluster, targets, undefined);
+    // These locks are handed over by the new version, and the outer ones after the rollback.
+    await whileBothLocked(targets, "inner", () => restartAll(cluster, targets, undefined));
     await restartAll(cluster, targets, released);
   };
-  await whileLocked(targets, "http", lockOverHttp, () =>
-    whileLocked(targets, "grpc", lockOverGrpc, () => whileRepeating(writers, upgradeAndRollBack)),
-  );
+  await whileBothLocked(targets, "outer", () => whileRepeating(writers, upgradeAndRollBack));
 });
