@@ -19,8 +19,9 @@ async function handOver(nodes: number, choose: (sim) => unknown): Promise<number
     endMs = sim.nowMs;
   });
   const { status } = actor.handle;
-  expect([status.leaving, status.stopping, ends]).toEqual([true, false, ["shutting_down"]]);
+  expect([status.leaving, status.stopping]).toEqual([true, false]);
   for (await null; endMs === null && sim.nowMs < startMs + 5000; await null) sim.run(10);
+  expect(ends).toEqual(["shutting_down"]);
   void actor.stop();
   expect(status.notReadyReason()).toBe("this node is shutting down");
   return Math.round((endMs ?? Infinity) - startMs);
@@ -33,6 +34,25 @@ test("a follower and a lone leader do not wait", async () => {
 
 test("a leader waits until another node leads", async () => {
   expect(await handOver(3, (sim) => sim.leader())).toBeWithin(1, 100);
+});
+
+test.each([
+  ["a leader", (sim) => sim.leader()],
+  ["a follower", (sim) => sim.others(sim.leader())[0]],
+])("%s closes its watches as soon as another node leads", (role, choose) => {
+  const sim = simulate({ seed: 1, nodes: 3, limits: defaultLimits });
+  sim.set("key", "value").wait();
+  sim.run(100);
+  const node = choose(sim);
+  const { actor } = node.running;
+  const leaderIds = [];
+  const sink = ({ reason }) => !reason || leaderIds.push(actor.raft.roleStatus.leaderId);
+  actor.handle.watch({ spans: [{ key: "key", end: null }], from: 1 }, 1000, sink, () => {});
+  void actor.handOver();
+  expect(leaderIds).toHaveLength(role === "a leader" ? 0 : 1);
+  sim.run(100);
+  expect(sim.leader()).not.toBe(node);
+  expect(leaderIds).toEqual([sim.leader().id]);
 });
 
 test("a leader whose followers do not respond waits until the timeout", async () => {
