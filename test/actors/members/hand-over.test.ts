@@ -55,6 +55,21 @@ test.each([
   expect(leaderIds).toEqual([sim.leader().id]);
 });
 
+test("a leader opens watches during its transfer, and refuses them afterwards", () => {
+  const sim = simulate({ seed: 1, nodes: 3, limits: defaultLimits });
+  sim.set("key", "value").wait();
+  sim.run(100);
+  const { actor } = sim.leader().running;
+  const results = [];
+  const request = { spans: [{ key: "key", end: null }], from: 1 };
+  const record = (result) => results.push(result.code ?? "open");
+  void actor.handOver();
+  actor.handle.watch(request, 1000, () => true, record);
+  sim.run(100);
+  actor.handle.watch(request, 1000, () => true, record);
+  expect(results).toEqual(["open", "shutting_down"]);
+});
+
 test("a leader whose followers do not respond waits until the timeout", async () => {
   const waitedMs = await handOver(3, (sim) => {
     for (const node of sim.others(sim.leader())) sim.pause(node);
