@@ -1,6 +1,6 @@
 /** Backups in an S3 bucket. */
 import type { BackupTarget } from "../actors/backups/backup-target";
-import { readBody, readElements, type S3Access, S3Client, S3Error } from "./s3-client";
+import { readElements, type S3Access, S3Client, S3Error, type S3Waiting } from "./s3-client";
 
 /** The parts of `s3://bucket/path`. The path has no leading slash. */
 export interface S3Location {
@@ -20,9 +20,9 @@ export class BackupBucket implements BackupTarget {
   /** Empty, or ends with a slash. */
   readonly #folder: string;
 
-  constructor({ bucket, path }: S3Location, access: S3Access) {
+  constructor({ bucket, path }: S3Location, access: S3Access, waiting?: S3Waiting) {
     this.#bucket = bucket;
-    this.#client = new S3Client(bucket, access);
+    this.#client = new S3Client(bucket, access, waiting);
     this.#folder = path === "" || path.endsWith("/") ? path : `${path}/`;
     this.location = `s3://${bucket}/${this.#folder}`;
   }
@@ -41,7 +41,7 @@ export class BackupBucket implements BackupTarget {
     if (merged === this.#folder) return given;
     const others = await this.#listFolder(merged, prefix).catch((error) => {
       // Where the spellings are different folders, an account can be limited to one of them.
-      if (error instanceof S3Error && error.code === "AccessDenied") return [];
+      if (error instanceof S3Error && /^(AccessDenied|HTTP 403)$/.test(error.code)) return [];
       throw error;
     });
     return new Map([...others, ...given]);
@@ -49,8 +49,9 @@ export class BackupBucket implements BackupTarget {
 
   async #listFolder(folder: string, prefix: string): Promise<ReadonlyMap<string, string>> {
     const urls = new Map<string, string>();
-    let token: string | undefined;
+    const tokens: string[] = [];
     for (;;) {
+      const token = tokens.at(-1);
       const query = {
         "list-type": "2",
         prefix: folder + prefix,
@@ -62,14 +63,15 @@ export class BackupBucket implements BackupTarget {
         if (key.startsWith(folder))
           urls.set(key.slice(folder.length), `s3://${this.#bucket}/${key}`);
       }
-      if (readElements(xml, "IsTruncated")[0] !== "true") return urls;
       const [next] = readElements(xml, "NextContinuationToken");
+      const [isTruncated = String(Boolean(next))] = readElements(xml, "IsTruncated");
+      if (!/true/i.test(isTruncated)) return urls;
       // The newest backups are listed last, so a partial listing would hide them.
-      if (!next || next === token) {
+      if (!next || tokens.includes(next)) {
         const detail = `${this.location} is listed only in part: ListObjectsV2 is required`;
         throw new S3Error("IncompleteListing", detail);
       }
-      token = next;
+      tokens.push(next);
     }
   }
 
@@ -130,8 +132,15 @@ export class BackupBucket implements BackupTarget {
   }
 }
 
-export const isMissingObject = (error: unknown): boolean =>
+const isMissingObject = (error: unknown): boolean =>
   error instanceof S3Error && error.code === "NoSuchKey";
+
+/**
+ * Whether a failed download may have named a folder. An account that is limited to `p/` cannot
+ * learn whether the object `p` exists, and services differ in how they say so.
+ */
+export const mayBeFolder = (error: unknown): boolean =>
+  error instanceof S3Error && !error.isTransient && [401, 403, 404].includes(error.status ?? 0);
 
 /** All parts but the last have the same size, which some services require. */
 async function* splitIntoParts(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Part, undefined> {
@@ -156,9 +165,11 @@ async function* splitIntoParts(chunks: AsyncIterable<Uint8Array>): AsyncGenerato
 export async function* downloadObject(
   { bucket, path }: S3Location,
   access: S3Access,
+  waiting: S3Waiting,
   onSize: (bytes: number) => void,
 ): AsyncGenerator<Uint8Array, void> {
-  const response = await new S3Client(bucket, access).send({ method: "GET", key: path });
-  onSize(Number(response.headers.get("content-length")));
-  yield* readBody(response);
+  const client = new S3Client(bucket, access, waiting);
+  const { chunks, headers } = await client.send({ method: "GET", key: path });
+  onSize(Number(headers.get("content-length")));
+  yield* chunks;
 }

@@ -5,6 +5,7 @@
 import { createHash } from "node:crypto";
 import { setTimeout } from "node:timers/promises";
 import { findProxy } from "../base/proxy";
+import { duration } from "../base/wording";
 import { trackRequest } from "./outside/dependency";
 import { fetchOutside } from "./outside/fetch";
 
@@ -19,6 +20,13 @@ export interface S3Access {
   readonly isVirtualHosted?: boolean;
 }
 
+/** How a caller limits its wait for the service. */
+export interface S3Waiting {
+  /** A request fails after this long without progress. The default is `STALL_MS_DEFAULT`. */
+  readonly stallMs?: number | undefined;
+  readonly signal?: AbortSignal;
+}
+
 export interface S3Request {
   readonly method: "GET" | "HEAD" | "PUT" | "POST" | "DELETE";
   /** Empty for a request to the bucket itself. */
@@ -27,11 +35,18 @@ export interface S3Request {
   readonly body?: Uint8Array<ArrayBuffer>;
 }
 
+export interface S3Response extends Pick<Response, "headers" | "ok" | "status"> {
+  /** The body. It throws `S3Error` if it stalls or is interrupted. */
+  readonly chunks: AsyncIterable<Uint8Array>;
+}
+
 export class S3Error extends Error {
   constructor(
     readonly code: string,
     detail: string,
     readonly isTransient: boolean = false,
+    /** Null unless the service has responded with an error. */
+    readonly status: number | null = null,
   ) {
     super(`S3 error ${code}: ${detail}${adviceFor(code)}`);
   }
@@ -58,17 +73,21 @@ function adviceFor(code: string): string {
 const TRANSIENT_CODES = /^(RequestTimeout|Throttling|SlowDown|InternalError|OperationAborted)/;
 /** The delays before a request is repeated after a transient error. */
 const RETRY_DELAYS_MS = [50, 200];
-/** The longest wait for the headers of a response, which includes sending the body. */
-const RESPONSE_TIMEOUT_MS = 120_000;
+/** The wait for each chunk of a response, and for its headers, which includes sending the body. */
+const STALL_MS_DEFAULT = 120_000;
 
 export class S3Client {
   readonly #access: S3Access;
   readonly #region: string;
   readonly #bucketUrl: string;
+  readonly #stallMs: number;
+  readonly #signal: AbortSignal;
 
   /** Throws `S3Error` if the bucket must be part of the host name, but cannot. */
-  constructor(bucket: string, access: S3Access) {
+  constructor(bucket: string, access: S3Access, { signal, stallMs }: S3Waiting = {}) {
     this.#access = access;
+    this.#stallMs = stallMs ?? STALL_MS_DEFAULT;
+    this.#signal = signal ?? new AbortController().signal;
     this.#region = access.region ?? guessRegion(access.endpoint);
     const endpoint = new URL(access.endpoint ?? `https://s3.${this.#region}.amazonaws.com`);
     const path = endpoint.pathname.replace(/\/+$/, "");
@@ -83,7 +102,7 @@ export class S3Client {
   }
 
   /** Returns a successful response, whose body is readable only after a GET. Throws `S3Error`. */
-  send(request: S3Request): Promise<Response> {
+  send(request: S3Request): Promise<S3Response> {
     return withRetries(async () => {
       const response = await this.#sendOnce(request);
       if (request.method === "GET") return response;
@@ -93,39 +112,39 @@ export class S3Client {
     });
   }
 
-  /** Returns the XML of a response, whose root's name must start with `root`. Throws `S3Error`. */
+  /** Returns a complete document, whose root's name must start with `root`. Throws `S3Error`. */
   readXml(request: S3Request, root: string): Promise<string> {
     return withRetries(async () => {
       const response = await this.#sendOnce(request);
       const xml = await readText(response);
       // The completion of an upload can fail after its status of 200 was sent.
       if (!xml.includes(`<${root}`)) throw this.#toError(request, response, xml);
-      return xml;
+      // A proxy can end a response early without an error of HTTP.
+      if (new RegExp(`</${root}\\w*\\s*>|<${root}[^>]*/>`).test(xml)) return xml;
+      const { key, method } = request;
+      const detail = `${method} ${this.#bucketUrl}/${key}: the response is cut off`;
+      throw new S3Error("IncompleteBody", detail, true);
     });
   }
 
-  async #sendOnce(request: S3Request): Promise<Response> {
+  async #sendOnce(request: S3Request): Promise<S3Response> {
     const { body = null, method } = request;
     const url = this.#toUrl(request);
-    const timeout = new AbortController();
-    const timer = globalThis.setTimeout(() => timeout.abort(), RESPONSE_TIMEOUT_MS);
-    const { signal } = timeout;
-    const sent = this.#sign(request, url)
+    const exchange = new Exchange(url, this.#stallMs, this.#signal);
+    const { signal } = exchange;
+    const sent = exchange.step(
       // A redirect would send the session token and the backup to another host.
-      .then((headers) => fetchOutside(url, { body, headers, method, redirect: "manual", signal }))
-      .catch((error: NodeJS.ErrnoException) => {
-        // The URL of the proxy may hold a password.
-        const via = findProxy(process.env, url.href) ? " through the environment's proxy" : "";
-        if (signal.aborted) throw new S3Error("Timeout", `${url.origin} has not responded${via}`);
-        const detail = `the request to ${url.origin}${via} failed: ${error.message}`;
-        throw new S3Error(error.code ?? error.name, detail, true);
-      })
-      .finally(() => clearTimeout(timer));
+      this.#sign(request, url).then((headers) =>
+        fetchOutside(url, { body, headers, method, redirect: "manual", signal }),
+      ),
+    );
     // An upload can take long on a slow link, so only its timeout shows that the server hangs.
-    const response = await (body === null
+    const received = await (body === null
       ? trackRequest(`the S3 server ${url.origin}`, "no backups are stored", sent)
       : sent);
-    if (response.ok) return response;
+    const { headers, ok, status } = received;
+    const response = { headers, ok, status, chunks: exchange.readBody(received) };
+    if (ok) return response;
     throw this.#toError(request, response, await readText(response));
   }
 
@@ -157,7 +176,7 @@ export class S3Client {
     return (await signer.sign()).headers;
   }
 
-  #toError({ key, method }: S3Request, { headers, ok, status }: Response, xml: string): S3Error {
+  #toError({ key, method }: S3Request, { headers, ok, status }: S3Response, xml: string): S3Error {
     const [code = `HTTP ${status}`] = readElements(xml, "Code");
     const fallback = xml === "" ? "the response has no body" : "the response is not an S3 document";
     const [message = xml.includes("<Code>") ? code : fallback] = readElements(xml, "Message");
@@ -171,7 +190,7 @@ export class S3Client {
     }
     // A failure after a successful status has no status of its own, so it counts as a 500.
     const isTransient = ok || status >= 500 || status === 408 || status === 429;
-    return new S3Error(code, detail, isTransient || TRANSIENT_CODES.test(code));
+    return new S3Error(code, detail, isTransient || TRANSIENT_CODES.test(code), status);
   }
 }
 
@@ -187,19 +206,60 @@ async function withRetries<Result>(attempt: () => Promise<Result>): Promise<Resu
   return attempt();
 }
 
-/** Yields the body of a response. Throws `S3Error` if it is incomplete. */
-export async function* readBody({ body, url }: Response): AsyncGenerator<Uint8Array, void> {
-  try {
-    if (body !== null) yield* body;
-  } catch (error) {
-    const code = error instanceof Error && "code" in error ? String(error.code) : "IncompleteBody";
-    throw new S3Error(code, `the response from ${new URL(url).origin} was interrupted`, true);
+/** One request and its response. Each step has a timeout, so a slow transfer may take any time. */
+class Exchange {
+  /** Closes the connection. */
+  readonly signal: AbortSignal;
+  readonly #closed = new AbortController();
+
+  constructor(
+    private readonly url: URL,
+    private readonly stallMs: number,
+    private readonly callerSignal: AbortSignal,
+  ) {
+    this.signal = AbortSignal.any([this.#closed.signal, callerSignal]);
+  }
+
+  /** Awaits work that `signal` aborts. Throws `S3Error`, or the reason of the caller's signal. */
+  async step<Result>(work: Promise<Result>): Promise<Result> {
+    const timer = globalThis.setTimeout(() => this.#closed.abort(), this.stallMs);
+    try {
+      return await work;
+    } catch (error) {
+      this.callerSignal.throwIfAborted();
+      const { href, origin } = this.url;
+      // The URL of the proxy may hold a password.
+      const via = findProxy(process.env, href) ? " through the environment's proxy" : "";
+      if (this.#closed.signal.aborted) {
+        const detail = `${origin} has not responded${via} for ${duration(this.stallMs)}`;
+        throw new S3Error("Timeout", detail);
+      }
+      const { code, message, name } = error as NodeJS.ErrnoException;
+      throw new S3Error(code ?? name, `the request to ${origin}${via} failed: ${message}`, true);
+    } finally {
+      clearTimeout(timer);
+    }
+  }
+
+  async *readBody({ body }: Response): AsyncGenerator<Uint8Array, void> {
+    if (body === null) return;
+    const reader = body.getReader();
+    try {
+      for (;;) {
+        const { done, value } = await this.step(reader.read());
+        if (done) return;
+        yield value;
+      }
+    } finally {
+      // The caller may stop early. This has no effect on a complete response.
+      this.#closed.abort();
+    }
   }
 }
 
-async function readText(response: Response): Promise<string> {
+async function readText(response: S3Response): Promise<string> {
   const chunks: Uint8Array[] = [];
-  for await (const chunk of readBody(response)) chunks.push(chunk);
+  for await (const chunk of response.chunks) chunks.push(chunk);
   return Buffer.concat(chunks).toString();
 }
 

@@ -30,13 +30,14 @@ test("named nodes restore the latest backup after all disks are lost", () =>
     const restoring = [..."abc"].map((name) => {
       const values: Record<string, string> = {
         restore: location,
+        "--backup-to": location,
         "--name": name,
         "--peers": nodes.peersOf("abc"),
         "--api": `127.0.0.1:${nodes.portsOf(name).api}`,
         "--data": join(nodes.folder, "restored", name),
       };
       const args = command.map((word, at) => values[command[at - 1] ?? ""] ?? word);
-      return spawnBalsa([], [...args, ...schedule]);
+      return spawnBalsa([], [...args, "--backup-every", "1s"]);
     });
     try {
       expect((await nodes.settled("abc")).cluster_id).not.toBe(lost.cluster_id);

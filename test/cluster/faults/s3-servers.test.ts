@@ -1,12 +1,13 @@
 /** The whole cycle of backups against the S3 servers that docs/reference/platforms.md names. */
 import { expect, test } from "bun:test";
+import { codeBlockOf } from "../../support/markdown";
 import { hasPrograms } from "../../support/requirements";
 import { seededRandom } from "../../support/seeded-random";
 import { EVENT_MS_MAX } from "../../support/timeouts";
 import { balsa } from "../harness/command";
 import { eventually } from "../harness/deadline";
 import { NamedNodes } from "../harness/named-nodes";
-import { rclone, seaweedfs, withS3Server } from "../harness/s3-servers";
+import { limitMinioAccount, minio, rclone, seaweedfs, withS3Server } from "../harness/s3-servers";
 
 const SERVERS = [
   ["SeaweedFS", seaweedfs, hasPrograms({ weed: "seaweedfs" }, "conda-forge")],
@@ -67,3 +68,18 @@ for (const [name, launcher, isInstalled] of SERVERS) {
     TEST_MS_MAX,
   );
 }
+
+test.skipIf(!hasPrograms({ minio: "minio-server", mc: "minio-client" }, "conda-forge"))(
+  "MinIO does the same for an account with the manual's policy, and denies other prefixes",
+  () =>
+    withS3Server(minio, () =>
+      NamedNodes.run(async (nodes) => {
+        const policy = codeBlockOf("docs/operations/backup.md", "json");
+        limitMinioAccount(policy.replaceAll("my-bucket", "backups"), nodes.folder);
+        const { err } = await balsa([], ["backup", "list", "s3://backups/other"]);
+        expect(err).toContain("AccessDenied");
+        await backUpAndRestore(nodes, "s3://backups/balsa");
+      }),
+    ),
+  TEST_MS_MAX,
+);

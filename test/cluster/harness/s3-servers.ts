@@ -34,6 +34,29 @@ export const rclone: Launcher = (folder, port) => {
   return ["rclone", "serve", "s3", ...flags, join(folder, "data")];
 };
 
+export const minio: Launcher = (folder, port) => [
+  ...["env", "MINIO_BROWSER=off", "MINIO_UPDATE=off"],
+  ...[`MINIO_ROOT_USER=${accessKeyId}`, `MINIO_ROOT_PASSWORD=${secretAccessKey}`],
+  ...["minio", "server", join(folder, "data"), "--address", `127.0.0.1:${port}`],
+];
+
+/** Within `withS3Server(minio, …)`, switches the `S3_` variables to an account with this policy. */
+export function limitMinioAccount(policy: string, folder: string): void {
+  const [user, secret] = ["limited", "limited-secret"];
+  const host = process.env.S3_ENDPOINT?.replace("//", `//${accessKeyId}:${secretAccessKey}@`);
+  const env = { HOME: folder, PATH: process.env.PATH, MC_HOST_s3: host };
+  writeFileSync(join(folder, "policy.json"), policy);
+  for (const command of [
+    `user add s3 ${user} ${secret}`,
+    "policy create s3 prefix policy.json",
+    `policy attach s3 prefix --user ${user}`,
+  ]) {
+    const ran = Bun.spawnSync(["mc", "admin", ...command.split(" ")], { cwd: folder, env });
+    if (!ran.success) throw new Error(`mc admin ${command}: ${ran.stderr}`);
+  }
+  Object.assign(process.env, { S3_ACCESS_KEY_ID: user, S3_SECRET_ACCESS_KEY: secret });
+}
+
 /** Runs `task` while the server runs. Nodes and commands inherit its `S3_` variables. */
 export async function withS3Server(launcher: Launcher, task: () => Promise<void>): Promise<void> {
   const folder = mkdtempSync(join(tmpdir(), "balsa-s3-"));

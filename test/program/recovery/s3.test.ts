@@ -260,3 +260,103 @@ test("an empty object stands for the folder of that name", async () => {
   expect(await verify("s3://b/p")).toMatchObject({ file: `s3://b/${key}` });
   await expect(verify("s3://b/other")).rejects.toThrow("it is an empty file, or a folder");
 });
+
+const BACKUP = snapshotOf(foldOf(50)).bytes;
+const LATEST = `p/${backupAt(8)}`;
+
+test.each([
+  ["AccessDenied", () => failure("AccessDenied", 403)],
+  ["a 403 without a body", () => new Response(null, { status: 403 })],
+  ["a 401", () => failure("Unauthorized", 401)],
+  ["a 404 without a body", () => new Response(null, { status: 404 })],
+])("an account that gets %s outside its prefix finds the latest backup", async (_, refuse) => {
+  const { variables } = serve((_, { pathname, searchParams }) => {
+    const prefix = searchParams.get("prefix");
+    if (!(prefix ?? pathname.replace("/b/", "")).startsWith("p/")) return refuse();
+    if (prefix !== null) return listing([LATEST]);
+    return pathname === `/b/${LATEST}` ? new Response(BACKUP.slice()) : refuse();
+  });
+  const verify = (url: string) => verifyBackup(url, variables, () => {});
+  expect(await verify("s3://b/p")).toMatchObject({ file: `s3://b/${LATEST}` });
+  await expect(verify("s3://b/p/empty")).rejects.toThrow("contains no scheduled backups");
+  await expect(verify("s3://b/other")).rejects.toThrow(/cannot be listed.*cannot be downloaded/);
+});
+
+test("an object that fails to download is not replaced by a backup under its name", async () => {
+  const { variables } = serve((_, { pathname, searchParams }) => {
+    if (searchParams.has("list-type")) return listing([LATEST]);
+    return pathname === "/b/p" ? failure("InternalError", 500) : new Response(BACKUP.slice());
+  });
+  await expect(verifyBackup("s3://b/p", variables, () => {})).rejects.toThrow("InternalError");
+});
+
+test("a listing that is cut off at any byte is repeated, and never selects a backup", async () => {
+  const whole = await listing([`p/${backupAt(1)}`, LATEST]).text();
+  const cutAt = (length: number) => new Response(whole.slice(0, length));
+  const lengths = Array.from({ length: whole.length }, (_, length) => length);
+  const { variables } = serve((_, { pathname, searchParams }) =>
+    searchParams.has("list-type")
+      ? cutAt(Number(pathname.split("/")[1]))
+      : failure("NoSuchKey", 404),
+  );
+  const errors = await Promise.all(
+    lengths.map((length) => verifyBackup(`s3://${length}/p`, variables, () => {}).catch(String)),
+  );
+  for (const error of errors) expect(error).toMatch(/cannot be listed.*(cut off|HTTP 200)/);
+
+  const responses = [cutAt(whole.indexOf(LATEST))];
+  const { open } = serve(() => responses.shift() ?? new Response(whole));
+  expect(await open().list("")).toHaveLength(2);
+});
+
+test("a continuation token alone continues a listing, and a cycle of tokens fails", async () => {
+  const next = (token: string) => `<NextContinuationToken>${token}</NextContinuationToken>`;
+  const responses = [listing(["p/a"], next("1")), listing(["p/b"])];
+  const { open } = serve(() => responses.shift());
+  expect(await open().list("")).toEqual(["a", "b"]);
+  responses.push(...["1", "2", "1"].map((token) => listing(["p/a"], TRUNCATED + next(token))));
+  await expect(open().list("")).rejects.toThrow("IncompleteListing");
+});
+
+/** Sends the first bytes of a response, and then nothing. */
+const stalled = (start: string, status = 200) =>
+  new Response(new ReadableStream({ start: (body) => body.enqueue(Buffer.from(start)) }), {
+    status,
+  });
+
+test.each([
+  ["verify", "before the headers", () => new Promise<Response>(() => {})],
+  ["verify", "in a download", () => stalled("BALSA")],
+  ["verify", "in an error", () => stalled("<Error>", 403)],
+  ["list", "in a listing", () => stalled("<ListBucketResult>")],
+])("backup %s fails after --timeout if the server stalls %s", async (action, _, respond) => {
+  const { variables: env } = serve(respond);
+  const args = ["src/balsa.ts", "backup", action, "s3://b/p", "--timeout", "200ms"];
+  const child = Bun.spawn([process.execPath, ...args], { cwd: projectRoot, env, stderr: "pipe" });
+  expect(await child.stderr.text()).toMatch(/Timeout: .* has not responded for 200 ms/);
+  expect(await child.exited).toBe(1);
+});
+
+test("a download may take longer than its timeout while it makes progress", async () => {
+  const [stallMs, pieces] = [1000, 60];
+  const { variables } = serve(() => {
+    async function* trickle() {
+      const size = Math.floor(BACKUP.length / pieces);
+      for (let at = 0; at < BACKUP.length; at += size) {
+        yield BACKUP.slice(at, at + size);
+        await Bun.sleep((1.2 * stallMs) / pieces);
+      }
+    }
+    return new Response(trickle());
+  });
+  const verified = await verifyBackup("s3://b/x", variables, () => {}, { stallMs });
+  expect(verified.bytes).toBe(BACKUP.length);
+});
+
+test("an interrupt ends a stalled download", async () => {
+  const interrupt = new AbortController();
+  const { variables } = serve(() => stalled("BALSA"));
+  const onProgress = () => setImmediate(() => interrupt.abort(new Error("interrupted")));
+  const verified = verifyBackup("s3://b/x", variables, onProgress, { signal: interrupt.signal });
+  await expect(verified).rejects.toThrow("interrupted");
+});

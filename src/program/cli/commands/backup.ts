@@ -19,6 +19,13 @@ export type OnProgress = (
   total: number | null,
 ) => void;
 
+/** Limits the wait for an S3 service. */
+interface Waiting {
+  readonly signal: AbortSignal;
+  /** The longest time without progress. */
+  readonly stallMs: number | undefined;
+}
+
 /** What a restorable backup contains. */
 export interface VerifiedBackup {
   /** Differs from the requested path if that is a location with several backups. */
@@ -34,10 +41,14 @@ export interface VerifiedBackup {
 }
 
 /** Restores a file or an `s3://` URL in memory. Throws if that fails. */
-export type VerifyBackup = (path: string, onProgress: OnProgress) => Promise<VerifiedBackup>;
+export type VerifyBackup = (
+  path: string,
+  onProgress: OnProgress,
+  waiting: Waiting,
+) => Promise<VerifiedBackup>;
 
 /** Lists the scheduled backups in a directory or under an `s3://` URL, newest first. */
-export type ListBackups = (location: string) => Promise<readonly BackupEntry[]>;
+export type ListBackups = (location: string, waiting: Waiting) => Promise<readonly BackupEntry[]>;
 
 interface BackupEntry {
   readonly path: string;
@@ -121,8 +132,12 @@ export function addBackup(
   ]);
 }
 
+/** With S3, `--timeout` limits the time without progress, because a backup can have any size. */
+const waitingOf = ({ signal, timeoutMs }: Context): Waiting => ({ signal, stallMs: timeoutMs });
+
 async function list(context: Context, location: string, listBackups: ListBackups) {
-  const backups = (await listBackups(location)).map(({ cluster, path, revision, wallMs }) => ({
+  const listed = await listBackups(location, waitingOf(context));
+  const backups = listed.map(({ cluster, path, revision, wallMs }) => ({
     file: path,
     cluster,
     time: new Date(wallMs).toISOString().replace(".000", ""),
@@ -147,13 +162,16 @@ async function verify(context: Context, path: string, verifyBackup: VerifyBackup
   const checkMemory = createLoadingCheck((message) =>
     context.terminal.printError(`warning: ${message}`),
   );
-  const found = await verifyBackup(path, (step, bytes, total) => {
+  const onProgress: OnProgress = (step, bytes, total) => {
     context.signal.throwIfAborted();
     checkMemory();
     progress(
       () => `${step} ${formatSize(bytes)}${total === null ? "" : ` of ${formatSize(total)}`}`,
     );
-  }).finally(() => context.signal.throwIfAborted());
+  };
+  const found = await verifyBackup(path, onProgress, waitingOf(context)).finally(() =>
+    context.signal.throwIfAborted(),
+  );
   const { bytes, clusterId, file, hasAuthentication, keys, revision, warnings } = found;
   const contents = `${keys} ${keys === 1 ? "key" : "keys"} at revision ${revision}`;
   const inEtcd = clusterId === null ? ` (${revision + 1} in etcd's API)` : "";
