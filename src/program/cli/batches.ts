@@ -1,5 +1,7 @@
 /** Divides many writes into transactions. */
+import type { Txn } from "../../client/index";
 import { TXN_BYTES_MAX } from "../../model/limits";
+import type { Context } from "./context";
 
 /** Leaves space for the keys, and for JSON escapes within the limit of a request body. */
 const BATCH_BYTES_MAX = TXN_BYTES_MAX / 2;
@@ -23,4 +25,17 @@ export function* inTransactions<Item>(
     bytes += size;
   }
   if (batch.length > 0) yield batch;
+}
+
+/**
+ * Sends conditional writes in one transaction. Returns for each the revision at which it was
+ * written, or null if its conditions did not hold.
+ */
+export async function writeEach(
+  { client, signal }: Context,
+  writes: readonly Txn[],
+): Promise<(number | null)[]> {
+  const { results, revision } = await client.txn({ then: writes }, { signal });
+  if (!results) throw new Error("the node did not report which keys it wrote");
+  return results.map(({ succeeded }) => (succeeded ? revision : null));
 }

@@ -1,40 +1,20 @@
 /** The `rollback` command, which restores keys from history as new writes. */
 import type { CommandUnknownOpts } from "@commander-js/extra-typings";
 import { readPositive, readRevision } from "../arguments";
-import { type Context, printResult, type Run } from "../context";
+import { writeEach } from "../batches";
+import type { Context, Run } from "../context";
 import { withExamples } from "../examples";
 import { EXIT, UsageError } from "../exit-codes";
-import { formatKey } from "../format";
+import { formatKeyCount } from "../format";
 import { createProgress } from "../progress";
-import { type Difference, findDifferences } from "../rollback/plan";
+import type { Difference } from "../rollback/differences";
+import { type Plan, planRollback } from "../rollback/plan";
+import { report } from "../rollback/report";
+import type { Span } from "../rollback/versions";
 import { conditionalWrite, inBatches } from "../rollback/writes";
-import { type Column, renderTable } from "../table";
-import { formatValueCell } from "../values";
-
-/** The text output lists this many keys. `--json` lists all. */
-const ROWS_MAX = 50;
-
-/** What happens to a key. `conflict` means that it was written after it was compared. */
-type Action = "create" | "update" | "delete" | "leased" | "expired" | "conflict";
-
-const ACTION_NAMES: Readonly<Record<Action, string>> = {
-  create: "create",
-  update: "update",
-  delete: "delete",
-  leased: "skip (leased)",
-  expired: "skip (expired)",
-  conflict: "skip (written meanwhile)",
-};
-
-interface Rollback {
-  readonly prefix: string;
-  readonly toRevision: number;
-  readonly fromRevision: number;
-  readonly differences: readonly Difference[];
-}
 
 interface Outcome {
-  readonly conflicts: ReadonlySet<Difference>;
+  readonly differences: readonly Difference[];
   /** The revision of the last write, or null if nothing was written. */
   readonly revision: number | null;
 }
@@ -53,114 +33,64 @@ export function addRollback(program: CommandUnknownOpts, run: Run): void {
     .option("--yes", "write the changes")
     .action((options) =>
       run(async (context) => {
-        const planned = await plan(context, options);
-        const outcome = options.yes ? await apply(context, planned) : null;
-        await report(context, planned, outcome);
-        return outcome !== null && outcome.conflicts.size > 0 ? EXIT.failed : EXIT.ok;
+        const span = await readSpan(context, options);
+        const plan = await planRollback(context, span);
+        const isApplied = options.yes === true;
+        const outcome = isApplied ? await apply(context, plan) : preview(plan);
+        const isBounded = options.fromRevision !== undefined;
+        await report(context, { ...span, ...outcome, isApplied, isBounded });
+        const hasConflicts = outcome.differences.some(({ skipped }) => skipped === "conflict");
+        return isApplied && hasConflicts ? EXIT.failed : EXIT.ok;
       }),
     );
   withExamples(rollback, [
-    "balsa rollback --prefix config/ --to-revision 41",
-    "balsa rollback --prefix config/ --to-revision 41 --from-revision 57 --yes",
+    "balsa rollback --prefix config/ --to-revision 41 --from-revision 42",
+    "balsa rollback --prefix config/ --to-revision 41 --from-revision 42 --yes",
   ]);
 }
 
-async function plan(
-  context: Context,
+async function readSpan(
+  { client, signal }: Context,
   given: { readonly prefix: string; readonly toRevision: number; readonly fromRevision?: number },
-): Promise<Rollback> {
-  const { client, signal, wallMs } = context;
-  const { prefix, toRevision } = given;
-  if (given.fromRevision !== undefined && given.fromRevision < toRevision) {
+): Promise<Span> {
+  const { fromRevision, prefix, toRevision } = given;
+  if (fromRevision !== undefined && fromRevision < toRevision) {
     throw new UsageError("--from-revision must not be before --to-revision");
   }
-  const fromRevision =
-    given.fromRevision ??
-    (await client.page({ prefix, limit: 1, keysOnly: true, signal })).revision;
-  const progress = createProgress(context);
-  const onProgress = (keys: number) => progress(() => `compared ${countKeys(keys)}`);
-  const span = { prefix, toRevision, fromRevision };
-  const differences = await findDifferences({ ...span, client, signal, wallMs, onProgress });
-  return { ...span, differences };
+  const { revision } = await client.page({ prefix, limit: 1, keysOnly: true, signal });
+  return { prefix, toRevision, fromRevision: fromRevision ?? revision, currentRevision: revision };
 }
 
-async function apply(context: Context, { differences }: Rollback): Promise<Outcome> {
-  const { client, isJson, signal, terminal, wallMs } = context;
-  const writes = differences.filter(({ skipped }) => skipped === null);
+const preview = ({ jobs, keys }: Plan): Outcome => ({
+  differences: [...keys, ...jobs.flat()],
+  revision: null,
+});
+
+async function apply(context: Context, plan: Plan): Promise<Outcome> {
+  const { isJson, terminal, wallMs } = context;
+  const { differences } = preview(plan);
+  const total = formatKeyCount(differences.filter(({ skipped }) => skipped === null).length);
   const progress = createProgress(context);
   const conflicts = new Set<Difference>();
   let revision: number | null = null;
   let done = 0;
   try {
-    for (const batch of inBatches(writes)) {
-      const then = batch.map((difference) => conditionalWrite(difference, wallMs()));
-      const result = await client.txn({ then }, { signal });
-      if (!result.results) throw new Error("the node did not report which keys it wrote");
-      for (const [at, difference] of batch.entries()) {
-        if (result.results[at]?.succeeded) revision = result.revision;
-        else conflicts.add(difference);
+    for (const batch of inBatches(plan)) {
+      const writes = batch.map((group) => conditionalWrite(group, wallMs()));
+      const revisions = await writeEach(context, writes);
+      for (const [at, group] of batch.entries()) {
+        if (revisions[at] === null) for (const difference of group) conflicts.add(difference);
+        revision = revisions[at] ?? revision;
+        done += group.length;
       }
-      done += batch.length;
-      progress(() => `rolled back ${done} of ${countKeys(writes.length)}`);
+      progress(() => `rolled back ${done} of ${total}`);
     }
   } catch (error) {
-    const stopped = `the rollback stopped after ${done} of ${countKeys(writes.length)}`;
+    const stopped = `the rollback stopped after ${done} of ${total}`;
     if (!isJson) terminal.printError(`balsa: ${stopped}; a new preview shows what is left`);
     throw error;
   }
-  return { conflicts, revision };
+  const withConflict = (difference: Difference): Difference =>
+    conflicts.has(difference) ? { ...difference, skipped: "conflict" } : difference;
+  return { differences: differences.map(withConflict), revision };
 }
-
-function report(context: Context, rollback: Rollback, outcome: Outcome | null) {
-  const { differences, fromRevision, prefix, toRevision } = rollback;
-  const actionOf = (difference: Difference): Action => {
-    if (outcome?.conflicts.has(difference)) return "conflict";
-    const { modRevision, skipped, wanted } = difference;
-    return skipped ?? (wanted === null ? "delete" : modRevision === 0 ? "create" : "update");
-  };
-  const result = {
-    prefix,
-    to_revision: toRevision,
-    from_revision: fromRevision,
-    applied: outcome !== null,
-    revision: outcome?.revision ?? null,
-    keys: differences.map((difference) => {
-      const { key, key_encoding } = difference;
-      return { key, key_encoding, action: actionOf(difference) };
-    }),
-  };
-  return printResult(context, result, () => {
-    if (differences.length === 0) return `no key differs from revision ${toRevision}\n`;
-    const rows = outcome === null ? differences : [...outcome.conflicts];
-    const totals = Object.entries(Object.groupBy(result.keys, ({ action }) => ACTION_NAMES[action]))
-      .map(([name, keys = []]) => `${name}: ${keys.length}`)
-      .join(", ");
-    return `${formatRows(context, rows, actionOf)}${totals}\n${conclusion(rollback, outcome)}\n`;
-  });
-}
-
-function formatRows(
-  context: Context,
-  rows: readonly Difference[],
-  actionOf: (difference: Difference) => Action,
-): string {
-  if (rows.length === 0) return "";
-  const columns: readonly Column<Difference>[] = [
-    { heading: "ACTION", cell: (row) => ACTION_NAMES[actionOf(row)] },
-    { heading: "KEY", cell: formatKey },
-    { heading: "OLD VALUE", cell: ({ wanted }) => (wanted ? formatValueCell(wanted.value) : "-") },
-  ];
-  const hidden = rows.length - ROWS_MAX;
-  const rest = hidden > 0 ? `and ${hidden} more; --json lists all\n` : "";
-  return `${renderTable(rows.slice(0, ROWS_MAX), columns, context)}${rest}\n`;
-}
-
-function conclusion({ differences, fromRevision }: Rollback, outcome: Outcome | null): string {
-  if (outcome === null && differences.some(({ skipped }) => skipped === null)) {
-    return `Nothing was written. To apply this preview, add --from-revision ${fromRevision} --yes`;
-  }
-  const revision = outcome?.revision ?? null;
-  return revision === null ? "Nothing was written." : `Rolled back at revision ${revision}.`;
-}
-
-const countKeys = (count: number): string => `${count} ${count === 1 ? "key" : "keys"}`;

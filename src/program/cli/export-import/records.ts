@@ -17,6 +17,12 @@ export const formatRecord = ({ expires_in_ms, key, key_encoding, value }: KeyVal
 
 export interface ImportRecord {
   readonly line: number;
+  /** The key, or null if the record has it in base64. */
+  readonly key: string | null;
+  /** The parsed field. `operation` has its exact text. */
+  readonly value: unknown;
+  /** Whether the key's TTL was over when it was exported. */
+  readonly isExpired: boolean;
   /** The bytes of the key as Latin-1, so that text and base64 forms of one key are equal. */
   readonly identity: string;
   /** The size of the key and the value. */
@@ -86,9 +92,19 @@ function toRecord(json: StrictJson, line: number): ImportRecord {
     ...(binaryValue && { encoding: "base64" }),
     ttlMs: readTtlMs(fields),
   };
-  const identity = keyBytes.toString("latin1");
-  return { line, identity, bytes: keyBytes.length + valueBytes, valueBytes, operation };
+  return {
+    line,
+    key: binaryKey ? null : key,
+    value,
+    isExpired: fields.expires_in_ms === 0,
+    identity: identityOf(keyBytes),
+    bytes: keyBytes.length + valueBytes,
+    valueBytes,
+    operation,
+  };
 }
+
+export const identityOf = (key: Buffer): string => key.toString("latin1");
 
 /** A misspelled field is an error, because ignoring it could make a key permanent. */
 function assertKnownFields(fields: Fields): void {
@@ -125,7 +141,6 @@ function assertSize(name: string, bytes: number, bytesMax: number): void {
 function readTtlMs({ expires_in_ms: leftMs = null, ttl = null }: Fields): number | undefined {
   if (ttl === null) {
     if (leftMs === null) return undefined;
-    // A key that was due when it was exported has 0 ms left. It expires right after the import.
     if (typeof leftMs === "number" && leftMs >= 0) return boundedTtlMs(Math.max(1, leftMs));
     throw new UsageError('"expires_in_ms" must be a number of at least 0, without quotes');
   }

@@ -1,90 +1,107 @@
-/** Compares the keys of a prefix at two revisions, to find the writes that undo the difference. */
-import type { Client, KeyValue } from "../../../client/index";
-import { toJson } from "../values";
-
-/** A key that differs between the two revisions. At least one of the versions exists. */
-export interface Difference {
-  readonly key: string;
-  readonly key_encoding?: "base64";
-  /** The version to return to, or null if the key did not exist. */
-  readonly wanted: KeyValue | null;
-  /** The revision of the version to replace, or 0 if the key does not exist. */
-  readonly modRevision: number;
-  /**
-   * A leased key belongs to a running program, such as the holder of a lock, so a rollback neither
-   * writes nor deletes it. An expired key would not exist now even without the undone writes.
-   */
-  readonly skipped: "leased" | "expired" | null;
-  /** The wall time at which the wanted version expires, if it has a TTL. */
-  readonly expiresAtMs: number | null;
-}
-
-export interface PlanOptions {
-  readonly client: Client;
-  readonly prefix: string;
-  readonly toRevision: number;
-  readonly fromRevision: number;
-  readonly signal: AbortSignal;
-  readonly wallMs: () => number;
-  /** Called with the number of keys that were compared so far. */
-  readonly onProgress: (keys: number) => void;
-}
+/** Finds the writes that undo the changes to a prefix between two revisions. */
+import { mayBeInQueue } from "../../../client/queue/store";
+import type { Context } from "../context";
+import { formatKeyCount } from "../format";
+import { findStates, type RestoredState, restoreStates } from "../jobs";
+import { createProgress } from "../progress";
+import {
+  compareVersions,
+  type Difference,
+  isEquivalent,
+  isLeased,
+  isWrittenSince,
+  toDifference,
+  type Wanted,
+  wantedOf,
+} from "./differences";
+import { listVersions, type Span, type Versions } from "./versions";
 
 /**
- * Returns the differences in key order. They hold the old values, so that the rollback can finish
- * even if its own writes cause that history to be compacted.
+ * It holds the old values, so that the rollback can finish even if its own writes cause that
+ * history to be compacted.
  */
-export async function findDifferences(options: PlanOptions): Promise<readonly Difference[]> {
-  const olds = listAt(options, options.toRevision);
-  const news = listAt(options, options.fromRevision);
+export interface Plan {
+  readonly keys: readonly Difference[];
+  /** The keys of each job, which are written together or not at all. */
+  readonly jobs: readonly (readonly Difference[])[];
+}
+
+export async function planRollback(context: Context, span: Span): Promise<Plan> {
+  const progress = createProgress(context);
   const differences: Difference[] = [];
-  let old = (await olds.next()).value;
-  let now = (await news.next()).value;
-  for (let compared = 1; old || now; compared++) {
-    const order = old && now ? Buffer.compare(old.keyBytes, now.keyBytes) : old ? -1 : 1;
-    const difference = compare(order <= 0 ? old : undefined, order >= 0 ? now : undefined);
+  const queueKeys = new Map<string, Versions>();
+  let compared = 0;
+  for await (const versions of listVersions(context, span)) {
+    const difference = compareVersions(versions);
     if (difference !== null) differences.push(difference);
-    if (order <= 0) old = (await olds.next()).value;
-    if (order >= 0) now = (await news.next()).value;
-    options.onProgress(compared);
+    if (mayBelongToJob(versions)) queueKeys.set(versions.key, versions);
+    compared++;
+    progress(() => `compared ${formatKeyCount(compared)}`);
   }
-  return differences;
-}
-
-interface Listed {
-  readonly item: KeyValue;
-  readonly keyBytes: Uint8Array;
-  readonly expiresAtMs: number | null;
-}
-
-async function* listAt(
-  { client, prefix, signal, wallMs }: PlanOptions,
-  revision: number,
-): AsyncGenerator<Listed, undefined> {
-  for await (const item of client.list({ prefix, revision, signal })) {
-    const { expires_in_ms: ttlMs, key, key_encoding: encoding = "utf8" } = item;
-    const expiresAtMs = ttlMs === undefined ? null : wallMs() + ttlMs;
-    yield { item, keyBytes: Buffer.from(key, encoding), expiresAtMs };
-  }
-}
-
-function compare(old: Listed | undefined, now: Listed | undefined): Difference | null {
-  const named = (old ?? now)?.item;
-  if (named === undefined || (old && now && isEquivalent(old, now))) return null;
-  const isLeased = old?.item.lease !== undefined || now?.item.lease !== undefined;
+  const jobs = findJobs(queueKeys, context.wallMs());
+  const keysOfJobs = new Set(jobs.flat().map(({ versions }) => versions.key));
   return {
-    key: named.key,
-    ...(named.key_encoding && { key_encoding: named.key_encoding }),
-    wanted: old?.item ?? null,
-    modRevision: now?.item.mod_revision ?? 0,
-    skipped: isLeased ? "leased" : old?.item.expires_in_ms === 0 ? "expired" : null,
-    expiresAtMs: old?.expiresAtMs ?? null,
+    keys: differences.filter(({ key, key_encoding }) => key_encoding || !keysOfJobs.has(key)),
+    jobs: jobs.map(compareJob).filter((job) => job.length > 0),
   };
 }
 
-/** A key that differs only in its expiry time is left alone, so a repetition writes nothing. */
-const isEquivalent = (old: Listed, now: Listed): boolean =>
-  old.item.mod_revision === now.item.mod_revision ||
-  (old.item.lease === now.item.lease &&
-    (old.expiresAtMs === null) === (now.expiresAtMs === null) &&
-    toJson({ value: old.item.value }) === toJson({ value: now.item.value }));
+const mayBelongToJob = ({ from, key, key_encoding, to }: Versions): boolean =>
+  key_encoding === undefined && mayBeInQueue(key) && !isLeased(to) && !isLeased(from);
+
+/** A key of a job, and what it must hold after the rollback. */
+interface JobKey {
+  readonly versions: Versions;
+  readonly wanted: Wanted | null;
+}
+
+interface StateItem {
+  readonly key: string;
+  readonly value: unknown;
+  readonly versions: Versions;
+}
+
+/** Returns the keys of each job that exists at either revision, in the order of the old jobs. */
+function findJobs(keys: ReadonlyMap<string, Versions>, nowMs: number): JobKey[][] {
+  const itemsAt = (side: "to" | "from"): StateItem[] =>
+    [...keys.values()].flatMap((versions) => {
+      const version = versions[side];
+      return version ? { key: versions.key, value: version.item.value, versions } : [];
+    });
+  const oldStates = findStates(itemsAt("to"), (key) => keys.get(key)?.to !== undefined);
+  const newStates = findStates(itemsAt("from"), (key) => keys.has(key));
+  const versionsOf = (key: string): Versions =>
+    keys.get(key) ?? { key, to: undefined, from: undefined, current: undefined };
+
+  const keysOf = (valueKey: string, restored?: RestoredState<StateItem>): JobKey[] => {
+    // A later entry for the same key replaces an earlier one.
+    const wanted = new Map([[valueKey, wantedOf(versionsOf(valueKey).to)]]);
+    const newState = newStates.get(valueKey);
+    if (newState) wanted.set(newState.key, null);
+    if (restored) {
+      const { released, state } = restored;
+      wanted.set(state.key, released ? null : wantedOf(state.item.versions.to));
+      if (released) wanted.set(released.key, { value: released.value, expiresAtMs: null });
+    }
+    return [...wanted].map(([key, value]) => ({ versions: versionsOf(key), wanted: value }));
+  };
+  const added = [...newStates.keys()].filter((valueKey) => !oldStates.has(valueKey));
+  return [
+    ...added.map((valueKey) => keysOf(valueKey)),
+    ...restoreStates(oldStates, nowMs).map((old) => keysOf(old.state.valueKey, old)),
+  ];
+}
+
+/**
+ * Returns the writes of a job. They include a value that has not changed, because its revision is
+ * what keeps a repeated rollback from adding a second state.
+ */
+function compareJob(keys: readonly JobKey[]): Difference[] {
+  const isAsBefore = (side: "from" | "current") =>
+    keys.every(({ versions }) => isEquivalent(versions.to, versions[side]));
+  if (isAsBefore("from") || isAsBefore("current")) return [];
+  const skipped = keys.some(({ versions }) => isWrittenSince(versions)) ? "conflict" : null;
+  return keys
+    .filter(({ versions, wanted }) => wanted !== null || versions.from !== undefined)
+    .map(({ versions, wanted }) => toDifference(versions, wanted, skipped));
+}

@@ -1,0 +1,232 @@
+/** `import` and `rollback` on the keys of a queue, beside its worker, on a simulated cluster. */
+import { afterEach, describe, expect, test } from "bun:test";
+import { Command } from "@commander-js/extra-typings";
+import { UnrecoverableError } from "../../../src/client";
+import { addExport } from "../../../src/program/cli/commands/export";
+import { addImport } from "../../../src/program/cli/commands/import";
+import { addRollback } from "../../../src/program/cli/commands/rollback";
+import { startBalsa, type TestBalsa } from "../../../src/simulation/testing";
+
+let balsa: TestBalsa;
+afterEach(() => balsa.close());
+
+const HOUR_MS = 3_600_000;
+const untilAborted = (signal) =>
+  new Promise((resolve) => signal.addEventListener("abort", resolve));
+const jobs = (name: string, count: number, delayMs = 0) =>
+  Array.from({ length: count }, (_, at) => ({ id: `${name}/${count - at}`, value: at, delayMs }));
+
+/** Runs a command with `--json`. `wrapTxn` intercepts its transactions. */
+async function command(args: string[], { input = "", wrapTxn = (send, txn) => send(txn) } = {}) {
+  const { client } = balsa;
+  let [out, code] = ["", 0];
+  const context = {
+    client: {
+      page: (options) => client.page(options),
+      list: (options) => client.list(options),
+      txn: (txn, options) => wrapTxn((sent) => client.txn(sent, options), txn),
+    },
+    terminal: {
+      write: async (text) => {
+        out += text;
+      },
+      printError: () => {},
+      readInput: async () => Buffer.from(input),
+    },
+    isJson: true,
+    signal: new AbortController().signal,
+    wallMs: () => balsa.now(),
+  };
+  const program = new Command();
+  for (const add of [addExport, addImport, addRollback]) {
+    add(program, async (body) => {
+      code = (await body(context)) ?? 0;
+    });
+  }
+  await program.parseAsync(args, { from: "user" });
+  return { code, out };
+}
+
+/** Makes a mistake, and returns the commands that undo it. */
+async function mistake(make = () => balsa.client.deletePrefix("mail/")) {
+  const { out: input } = await command(["export", "mail/"]);
+  const { revision } = await make();
+  const span = ["--to-revision", `${revision - 1}`, "--from-revision", `${revision}`];
+  return {
+    import: (options = {}) => command(["import"], { input, ...options }),
+    rollback: (options = {}) =>
+      command(["rollback", "--prefix", "mail/", ...span, "--yes"], options),
+  };
+}
+
+async function begin(options = {}) {
+  balsa = await startBalsa({ nodes: 1, ...options });
+  return balsa.client.queue("mail");
+}
+
+async function addDeadLetter(queue, id: string) {
+  await queue.add("old", { id });
+  const worker = await queue.work(() => Promise.reject(new UnrecoverableError("no address")));
+  await balsa.advance(1_000);
+  await worker.close();
+}
+
+/** A mutant: it sends each write of a transaction alone, in key order and without conditions. */
+async function writeSeparately(send, txn) {
+  const writes = txn.then.flatMap((operation) => operation.then ?? operation);
+  const keyOf = (write) => write.set ?? write.delete;
+  let revision = 0;
+  for (const write of writes.sort((one, other) => (keyOf(one) < keyOf(other) ? -1 : 1))) {
+    ({ revision } = await send({ then: [write] }));
+  }
+  return { revision, results: txn.then.map(() => ({ succeeded: true })) };
+}
+
+describe.each(["import", "rollback"])("%s", (name) => {
+  /** Restores a deleted queue beside its worker, and returns what the application sees. */
+  async function restoreBesideWorker(seed: number, wrapTxn) {
+    const queue = await begin({ nodes: 3, seed });
+    await addDeadLetter(queue, "failed");
+    await queue.addMany([
+      ...jobs("ready", 60),
+      ...jobs("due", 60, 1),
+      ...jobs("later", 9, HOUR_MS),
+    ]);
+    const ran: string[] = [];
+    let isBeforeMistake = true;
+    const handler = (job, signal) => (isBeforeMistake ? untilAborted(signal) : ran.push(job.id));
+    await queue.work(handler, { concurrency: 2, maxAttempts: 1 });
+    await balsa.advance(1_000);
+    const undo = await mistake();
+    isBeforeMistake = false;
+    await balsa.advance(2_000);
+    const { code } = await undo[name]({ wrapTxn });
+    await balsa.advance(20_000);
+    const letters = await Array.fromAsync(queue.deadLetters.list());
+    const isCanceled = await queue.cancel("later/1");
+    return {
+      code,
+      ran,
+      letters: letters.map(({ id }) => id),
+      isCanceled,
+      ...(await queue.counts()),
+    };
+  }
+  const ids = [...jobs("ready", 60), ...jobs("due", 60)].map(({ id }) => id);
+  const RESTORED = {
+    code: 0,
+    ready: 0,
+    delayed: 8,
+    active: 0,
+    dead: 1,
+    letters: ["failed"],
+    isCanceled: true,
+  };
+
+  test.each([1, 2, 3])("runs each job once while the leader fails, seed %d", async (seed) => {
+    let sent = 0;
+    const seen = await restoreBesideWorker(seed, async (send, txn) => {
+      const response = send(txn);
+      if (++sent === seed + 1) await balsa.advance(seed).then(() => balsa.killLeader());
+      return response;
+    });
+    expect({ ...seen, ran: seen.ran.toSorted() }).toMatchObject({
+      ...RESTORED,
+      ran: ids.toSorted(),
+    });
+  });
+
+  test("keeps the order of jobs, with those that were running first", async () => {
+    const { ran } = await restoreBesideWorker(1, undefined);
+    expect([ran.slice(0, 2).sort(), ran.slice(2)]).toEqual([ids.slice(0, 2).sort(), ids.slice(2)]);
+  });
+
+  test("the mutant that writes the keys of a job separately is detected", async () => {
+    expect(await restoreBesideWorker(1, writeSeparately)).not.toMatchObject(RESTORED);
+  });
+
+  test("leaves a job alone that was added again with the same ID", async () => {
+    const queue = await begin();
+    await addDeadLetter(queue, "report");
+    await queue.add("old", { id: "reminder", delayMs: 1_000 });
+    const undo = await mistake();
+    await queue.add("new", { id: "report", delayMs: HOUR_MS });
+    const addDuringCommand = async (send, txn) => {
+      await queue.add("new", { id: "reminder", delayMs: HOUR_MS });
+      return send(txn);
+    };
+    const { code, out } = await undo[name]({ wrapTxn: addDuringCommand });
+    expect({ code, ...JSON.parse(out) }).toMatchObject(
+      name === "import" ? { code: 0, imported: 0, skipped_jobs: 2 } : { code: 1, revision: null },
+    );
+    expect(await queue.counts()).toEqual({ ready: 0, delayed: 2, active: 0, dead: 0 });
+    expect(await queue.deadLetters.remove("report")).toBe(false);
+    expect(await queue.get("report")).toMatchObject({ value: "new" });
+    expect(await queue.get("reminder")).toMatchObject({ value: "new" });
+  });
+
+  test("can be repeated after an interruption, while the restored jobs are running", async () => {
+    const queue = await begin();
+    await queue.addMany(jobs("ready", 100));
+    const undo = await mistake();
+    const started: string[] = [];
+    await queue.work((job, signal) => started.push(job.id) && untilAborted(signal), {
+      concurrency: 200,
+    });
+    let sent = 0;
+    const interrupt = (send, txn) => (++sent > 1 ? Promise.reject(Error("killed")) : send(txn));
+    expect(await undo[name]({ wrapTxn: interrupt }).catch(({ message }) => message)).toBe("killed");
+    await balsa.advance(1_000);
+    expect(started.length).toBeWithin(1, 100);
+    await undo[name]();
+    await balsa.advance(1_000);
+    expect([started.length, new Set(started).size]).toEqual([100, 100]);
+    expect(await queue.counts()).toEqual({ ready: 0, delayed: 0, active: 100, dead: 0 });
+  });
+
+  test.each(["jobs", "delayed"])("restores a job whose key in %s was deleted", async (folder) => {
+    const queue = await begin();
+    await queue.add(1, { id: "a", delayMs: HOUR_MS });
+    await (await mistake(() => balsa.client.deletePrefix(`mail/${folder}/`)))[name]();
+    expect(await queue.cancel("a")).toBe(true);
+    expect(await balsa.client.count("mail/")).toBe(0);
+  });
+
+  test("writes keys that only resemble a job as they are", async () => {
+    await begin();
+    const values = {
+      "mail/active/0123456789abcdef0123456789abcdef/lone": { attempts: 1 },
+      "mail/active/w1/other": { owner: "ann" },
+      "mail/jobs/other": 1,
+    };
+    for (const [key, value] of Object.entries(values)) await balsa.client.set(key, value);
+    await (await mistake())[name]();
+    const items = await Array.fromAsync(balsa.client.list());
+    expect(Object.fromEntries(items.map(({ key, value }) => [key, value]))).toEqual(values);
+  });
+});
+
+test("a rollback deletes the jobs that a mistake added, but not one that has started", async () => {
+  const queue = await begin();
+  await balsa.client.set("other", 1);
+  const undo = await mistake(async () => {
+    await queue.addMany(jobs("wrong", 3));
+    return balsa.client.page({ limit: 1 });
+  });
+  await queue.work((_, signal) => untilAborted(signal));
+  await balsa.advance(1_000);
+  expect((await undo.rollback()).code).toBe(1);
+  expect(await queue.counts()).toEqual({ ready: 0, delayed: 0, active: 1, dead: 0 });
+  expect(await queue.get("wrong/3")).toMatchObject({ state: "active", value: 0 });
+  expect(await balsa.client.count("mail/jobs/")).toBe(1);
+});
+
+test("an import changes the values of waiting jobs and dead letters", async () => {
+  const queue = await begin();
+  await addDeadLetter(queue, "failed");
+  await queue.add("old", { id: "waiting" });
+  const { out } = await command(["export"]);
+  await command(["import"], { input: out.replaceAll('"old"', '"edited"') });
+  expect(await queue.get("waiting")).toMatchObject({ state: "ready", value: "edited" });
+  expect(await Array.fromAsync(queue.deadLetters.list())).toMatchObject([{ value: "edited" }]);
+});
