@@ -100,6 +100,43 @@ test("an export stays at one revision while a client writes", async () => {
   expect((await cli.run(["list", "--count"])).out).toBe("2000\n");
 });
 
+describe("import refuses the output of an export", () => {
+  const expectRefused = async (input) => {
+    const { code, err } = await new TestCli().run(["import"], { input });
+    expect([code, err]).toEqual([2, expect.stringContaining("is the file incomplete")]);
+  };
+
+  test("that was killed after any of its writes", async () => {
+    const cli = new TestCli();
+    await cli.run(["import"], { input: numbered(2_100) });
+    const chunks = [];
+    await cli.run(["export"], { onWrite: (chunk) => chunks.push(chunk) });
+    expect(chunks.length).toBeGreaterThan(2);
+    for (let count = 1; count < chunks.length; count++) {
+      await expectRefused(chunks.slice(0, count).join(""));
+    }
+  });
+
+  test("that failed before its first record", async () => {
+    const { code, out } = await new TestCli().run(["export", "--revision", "9"]);
+    expect(code).not.toBe(0);
+    await expectRefused(out);
+  });
+});
+
+test("a key that had expired at the export does not delete a live one", async () => {
+  const cli = new TestCli();
+  await cli.run(["set", "session", "old", "--ttl", "1s"]);
+  await cli.run(["set", "session", "new"]);
+  cli.node.run(5000);
+  const { out: input } = await cli.run(["export", "--revision", "1"]);
+  expect((await cli.run(["import"], { input })).out).toBe(
+    "imported 0 keys; skipped 1 key that had expired\n",
+  );
+  cli.node.run(5000);
+  expect((await cli.run(["get", "session"])).out).toBe("new");
+});
+
 test("large values are divided among transactions", async () => {
   const input = numbered(3, `"${"v".repeat(700_000)}"`);
   expect((await new TestCli().json(["import"], { input })).out).toEqual({

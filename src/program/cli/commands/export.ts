@@ -5,7 +5,7 @@ import { LIST_ITEMS_MAX } from "../../../model/limits";
 import { readPositive } from "../arguments";
 import type { Context, Run } from "../context";
 import { withExamples } from "../examples";
-import { formatRecord } from "../export-import/records";
+import { ExportOutput } from "../export-import/output";
 import { formatKeyCount } from "../format";
 import { keyOrPrefix, prefixOption } from "../prefix-option";
 import { createProgress } from "../progress";
@@ -29,20 +29,27 @@ export function addExport(program: CommandUnknownOpts, run: Run): void {
 async function exportKeys(context: Context, prefix: string, at: number | undefined) {
   const { client, isJson, signal, terminal } = context;
   const progress = createProgress(context);
+  const output = new ExportOutput(terminal);
   const range = { prefix, revision: at, limit: LIST_ITEMS_MAX, signal };
-  let page = await client.page(range);
+  const readPage = (next?: { readonly revision: number; readonly cursor: string }) =>
+    client.page({ ...range, ...next }).catch(async (error: unknown) => {
+      await output.abandon();
+      throw error;
+    });
+  let page = await readPage();
   const revision = at ?? page.revision;
   let [exported, skipped] = [0, 0];
   for (;;) {
     // A leased key, such as a lock, belongs to a running process. A copy would outlive its owner.
     const items = page.items.filter(({ lease }) => lease === undefined);
-    if (items.length > 0) await terminal.write(items.map(formatRecord).join(""));
+    await output.write(items);
     exported += items.length;
     skipped += page.items.length - items.length;
     progress(() => `exported ${formatKeyCount(exported)}`);
     if (page.next_cursor === null) break;
-    page = await client.page({ ...range, revision, cursor: page.next_cursor });
+    page = await readPage({ revision, cursor: page.next_cursor });
   }
+  await output.finish();
   const scope = prefix === "" ? "" : ` with the prefix ${escapeControls(JSON.stringify(prefix))}`;
   const omitted = skipped === 0 ? "" : `; skipped ${formatKeyCount(skipped)} with a lease`;
   terminal.printError(

@@ -56,7 +56,10 @@ export function* findObjects(lines: Iterable<Line>): Generator<SourceObject> {
     open = { line, offset, text: `${before}${text.slice(start)}\n` };
     if (open.text.length > OBJECT_LENGTH_MAX) throw syntaxError(open);
   }
-  if (open !== null) throw syntaxError({ ...open, text: open.text.trimEnd() });
+  if (open !== null) {
+    const { message } = syntaxError({ ...open, text: open.text.trimEnd() });
+    throw new UsageError(`${message}; is the file incomplete, as after a failed export?`);
+  }
   if (arrayLine !== null) {
     throw new UsageError(`line ${arrayLine}: the array is never closed; is the file incomplete?`);
   }
