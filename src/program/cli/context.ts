@@ -41,7 +41,7 @@ export async function printResult(
   result: unknown,
   format: () => string,
 ): Promise<undefined> {
-  await terminal.write(isJson ? `${toJson(result)}\n` : format());
+  await terminal.write(isJson ? `${toJson(result)}\n` : format(), "last");
 }
 
 /** Returns callbacks that report the start and the end of an outage once each. */

@@ -84,6 +84,20 @@ test("a closed pipe and Ctrl-C are not reported as failures", () =>
     expect(await reading.exited).toBe(0);
   }));
 
+test("a closed pipe neither stops a command that writes nor hides its failure", () =>
+  withCluster({ size: 1 }, async (cluster) => {
+    /** Runs a command whose standard output or error is a pipe that has no reader. */
+    const withClosedPipe = (descriptor: 1 | 2, args: string) => {
+      const script = `exec 3> >(:); wait $!; ${EXECUTABLE} ${args} ${descriptor}>&3`;
+      const env = environmentOf(cluster.nodes);
+      return Bun.spawn(["bash", "-c", script], { cwd: projectRoot, env }).exited;
+    };
+    for (const value of ["good", "bad", "later"]) await run(cluster, "set", "key", value);
+    const rollback = "rollback --prefix key --to-revision 1 --from-revision 2 --yes";
+    expect(await withClosedPipe(1, rollback)).toBe(1);
+    expect(await withClosedPipe(2, "get missing")).toBe(3);
+  }));
+
 test("the CLI reports a failure if its output cannot be written", async () => {
   const full = Bun.spawn(["bash", "-c", `${EXECUTABLE} --version > /dev/full; echo $?`], {
     cwd: projectRoot,
