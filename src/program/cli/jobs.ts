@@ -14,7 +14,7 @@ import {
   TIME_DIGITS,
 } from "../../client/queue/store";
 
-/** A key with its value. `key` is null if it is binary, and `value` is absent if it was not read. */
+/** `key` is null if it is binary, and `value` is absent if it was not read. */
 interface KeyItem {
   readonly key: string | null;
   readonly value?: unknown;

@@ -37,8 +37,7 @@ export function addRollback(program: CommandUnknownOpts, run: Run): void {
         const plan = await planRollback(context, span);
         const isApplied = options.yes === true;
         const outcome = isApplied ? await apply(context, plan) : preview(plan);
-        const isBounded = options.fromRevision !== undefined;
-        await report(context, { ...span, ...outcome, isApplied, isBounded });
+        await report(context, { ...span, ...outcome, isApplied });
         const hasConflicts = outcome.differences.some(({ skipped }) => skipped === "conflict");
         return isApplied && hasConflicts ? EXIT.failed : EXIT.ok;
       }),

@@ -93,7 +93,7 @@ export async function writeRecords(
   return result;
 }
 
-/** Reads at one revision, because a job that moves between two pages would seem to have no state. */
+/** Reads at one revision, because a job that moves between pages would seem to have no state. */
 async function readQueues(
   { client, signal }: Context,
   jobs: JobStates<ImportRecord>,

@@ -3,7 +3,7 @@ import type { StoredValue } from "../../../client/index";
 import { toJson } from "../values";
 import type { Version, Versions } from "./versions";
 
-/** Expiry times are derived from the remaining TTLs in separate responses, so they are not exact. */
+/** Expiry times are derived from the TTLs in separate responses, so they are not exact. */
 const EXPIRY_TOLERANCE_MS = 2_000;
 
 /**

@@ -32,8 +32,6 @@ const COLUMNS: readonly Column<Difference>[] = [
 ];
 
 export interface Rollback extends Span {
-  /** Whether `--from-revision` was given. */
-  readonly isBounded: boolean;
   readonly isApplied: boolean;
   readonly differences: readonly Difference[];
   /** The revision of the last write, or null if nothing was written. */
@@ -82,14 +80,15 @@ const describeNoChange = (span: Span): string =>
     : `there is nothing to undo in ${describeSpan(span)}`;
 
 function conclusion(rollback: Rollback): string[] {
-  const { differences, fromRevision, isApplied, isBounded, revision } = rollback;
+  const { currentRevision, differences, fromRevision, isApplied, revision } = rollback;
   if (revision !== null) return [`Rolled back at revision ${revision}.`];
   if (isApplied) return ["Nothing was written."];
-  const options = isBounded ? "--yes" : `--from-revision ${fromRevision} --yes`;
+  const options = `--from-revision ${fromRevision} --yes`;
   const hasWrites = differences.some(({ skipped }) => skipped === null);
+  const now = fromRevision === currentRevision ? " (now)" : "";
   return [
-    `This undoes every write to ${describeSpan(rollback)}${isBounded ? "" : " (now)"}.`,
-    "To undo less, lengthen --prefix, or set --from-revision to the mistake's last revision.",
+    `This undoes every write to ${describeSpan(rollback)}${now}.`,
+    "To undo less, narrow --prefix, or set --from-revision to the mistake's last revision.",
     `Nothing was written.${hasWrites ? ` To apply this preview, add ${options}` : ""}`,
   ];
 }
