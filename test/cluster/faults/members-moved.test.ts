@@ -2,6 +2,8 @@
 import { expect, test } from "bun:test";
 import { once } from "node:events";
 import { connect, createServer } from "node:net";
+import { createClient } from "../../../src/client";
+import { EVENT_MS_MAX } from "../../support/timeouts";
 import { sameContents } from "../harness/bulk";
 import { type Cluster, withCluster } from "../harness/cluster";
 import { eventually, pause } from "../harness/deadline";
@@ -10,6 +12,8 @@ import { underLoad } from "../harness/load";
 import { change, membersBy, membershipRequest, peerAddressOf } from "../harness/members";
 import type { NodeProcess } from "../harness/node-process";
 import { freePort } from "../harness/ports";
+import { endpointsOf } from "../harness/steady-writes";
+import { Application } from "./procedures/application";
 
 const FOUND_MS_MAX = 15_000;
 /** Long enough for a leader to revert the operator's change, if it were going to. */
@@ -142,6 +146,11 @@ for (const who of ["a follower", "the leader"] as const) {
       const [follower, via] = cluster.others(leader);
       const node = who === "the leader" ? leader : follower;
       if (!node || !via) throw new Error("three nodes");
+      const client = createClient({
+        endpoints: endpointsOf(cluster.nodes),
+        timeoutMs: EVENT_MS_MAX,
+      });
+      await using application = await Application.start(client);
       const relay = await relayTo(node.options.peerPort);
       try {
         const moved = await membershipRequest(cluster, via, "PUT", `members/${node.id}`, {
@@ -153,6 +162,7 @@ for (const who of ["a follower", "the leader"] as const) {
         await isFound(cluster, node, relay.address);
         expect(relay.connections()).toBe(2);
         await cluster.writable([node]);
+        await application.verify();
         await cluster.caughtUp();
         // The address also survives a restart of the node and of its peers.
         for (const other of cluster.nodes) {

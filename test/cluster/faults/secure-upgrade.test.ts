@@ -11,6 +11,7 @@ import { checkOutVersion, hasVersion } from "../harness/earlier-version";
 import { freePort } from "../harness/ports";
 import { createSecureCluster } from "../harness/secure-cluster";
 import { grpcClient, httpClient } from "./leaks/connections";
+import { Application } from "./procedures/application";
 
 const RELEASE = RELEASES.at(-1);
 const RETRYING = { retriesErrors: true, intervalMs: 100 };
@@ -152,6 +153,7 @@ test.skipIf(!hasVersion(RELEASE))("writes, and locks on both ports, survive", as
   const { administrator } = await clientOf(anonymous).accounts.enable();
   const targets = anonymous.map((target) => ({ ...target, token: administrator.token }));
 
+  await using application = await Application.start(clientOf(targets));
   const writers = Array.from({ length: WRITERS }, (_, at) => createWriter(targets, `count/${at}`));
   const upgradeAndRollBack = async () => {
     // These locks are handed over by the new version, and the outer ones after the rollback.
@@ -159,4 +161,5 @@ test.skipIf(!hasVersion(RELEASE))("writes, and locks on both ports, survive", as
     await restartAll(cluster, targets, released);
   };
   await whileBothLocked(targets, "outer", () => whileRepeating(writers, upgradeAndRollBack));
+  await application.verify();
 });

@@ -1,13 +1,15 @@
-/** The routes of load-balancers.md with a full quota. Only addresses and paths are replaced. */
+/** The routes of load-balancers.md. Only addresses and paths are replaced. */
 import { describe, expect } from "bun:test";
 import { randomBytes } from "node:crypto";
 import { readFileSync } from "node:fs";
+import { createClient } from "../../../../src/client/index";
 import { hasPrograms } from "../../../support/requirements";
 import { EVENT_MS_MAX } from "../../../support/timeouts";
 import { runHaproxy, runNginx, serviceConfiguration } from "../../harness/balancers";
 import { eventually, pause } from "../../harness/deadline";
 import { freePort } from "../../harness/ports";
-import { apiOf, hostOf, procedure, start } from "./named-cluster";
+import { Application } from "./application";
+import { apiOf, hostOf, procedure, restart, start } from "./named-cluster";
 import { type Operator, section } from "./operator";
 
 /** By then each balancer has noticed a failing health check. */
@@ -116,7 +118,25 @@ async function checkRoutes(operator: Operator, hasTls: boolean): Promise<void> {
   });
 }
 
-describe.skipIf(!hasPrograms({ haproxy: "haproxy", nginx: "nginx" }))(
+const hasBalancers = hasPrograms({ haproxy: "haproxy", nginx: "nginx" });
+
+describe.skipIf(!hasBalancers)("with an application on each route", () => {
+  procedure("a rolling restart fails no call", async (operator) => {
+    await using running = new AsyncDisposableStack();
+    const etcdPort = freePort();
+    await startNodes(operator, etcdPort, false);
+    const routes = await startRoutes(operator, etcdPort, running.use(new DisposableStack()));
+    const applications: Application[] = [];
+    for (const port of routes.api) {
+      const client = createClient({ endpoints: [`localhost:${port}`], timeoutMs: EVENT_MS_MAX });
+      applications.push(running.use(await Application.start(client, `${port}/`)));
+    }
+    await restart(operator, "abc");
+    for (const application of applications) await application.verify();
+  });
+});
+
+describe.skipIf(!hasBalancers)(
   "with a full quota, each route serves renewals, reads and deletes",
   () => {
     procedure("without TLS", (operator) => checkRoutes(operator, false));

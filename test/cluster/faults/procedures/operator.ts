@@ -44,10 +44,12 @@ export function section(reference: string) {
   return { block: finder(blocks), command: finder([...lines, ...spans]) };
 }
 
-/** Removes what differs between runs: numbers, IDs, the choice of the leader and column widths. */
+/** Removes what differs between runs: numbers, units, IDs, the leader and column widths. */
 const shapeOf = (text: string): string =>
   text
     .replace(/\b[\da-f]*\d[\da-f.]*/g, "0")
+    .replace(/\bkeys\b/g, "key")
+    .replace(/\bKiB\b/g, "bytes")
     .replace(/\b([Nn]ode) [a-f]\b/g, "$1 _")
     .replace(/\b(healthy|leads|Leader|Follower)\b/g, "_")
     .replace(/\s+/g, " ")
@@ -129,6 +131,13 @@ export class Operator {
     await Promise.all(children.map((child) => child?.exited));
   }
 
+  /** Runs `script` while a node is suspended, as for a snapshot of its volume. */
+  async whileFrozen(name: string, script: string): Promise<void> {
+    const child = this.#processes.get(name);
+    child?.kill("SIGSTOP");
+    await this.run(script).finally(() => child?.kill("SIGCONT"));
+  }
+
   exited(name: string): Promise<number> {
     const exitCode = () => this.#processes.get(name)?.exitCode ?? null;
     return eventually(`${name} to exit`, EVENT_MS_MAX, exitCode);
@@ -139,8 +148,9 @@ export class Operator {
     return readFileSync(this.path(`${name}.log`), "utf8");
   }
 
-  logs(name: string, text: string): Promise<true> {
-    const hasText = () => this.log(name).includes(text) || null;
+  /** Waits until the node's log has `text` after the position `offset`. */
+  logs(name: string, text: string, offset = 0): Promise<true> {
+    const hasText = () => this.log(name).includes(text, offset) || null;
     return eventually(`${name} to log "${text}"`, EVENT_MS_MAX, hasText);
   }
 

@@ -3,7 +3,8 @@ import { expect } from "bun:test";
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { EVENT_MS_MAX } from "../../../support/timeouts";
 import { eventually } from "../../harness/deadline";
-import { apiOf, found, hostOf, procedure, read, SERVE, start } from "./named-cluster";
+import { Application } from "./application";
+import { apiOf, ENDPOINTS, found, hostOf, procedure, read, SERVE, start } from "./named-cluster";
 import { section } from "./operator";
 
 const LOST_MAJORITY = section("recovery.md#Lost majority");
@@ -126,7 +127,9 @@ procedure("volume snapshots that were started as they are", async (operator) => 
 
 procedure("a drill beside the running cluster", async (operator) => {
   const originalId = await found(operator);
-  await operator.run("cp -a data copies");
+  await using application = await Application.start(operator.client(...ENDPOINTS));
+  await operator.run("mkdir copies");
+  for (const name of "abc") await operator.whileFrozen(name, `cp -a data/${name} copies`);
   await operator.client(apiOf("a")).set("key", "later");
 
   const steps = section("recovery.md#Run a drill");
@@ -141,13 +144,30 @@ procedure("a drill beside the running cluster", async (operator) => {
 
   expect((await operator.settled(apiOf("a"), "abc")).cluster_id).toBe(originalId);
   expect(await read(operator, apiOf("a"))).toBe("later");
+  await application.verify();
+});
+
+function damageHardState(operator, name) {
+  const path = operator.path(`data/${name}/hard-state.balsa`);
+  writeFileSync(path, readFileSync(path).fill(0xff, 16));
+}
+
+procedure("a node with damaged data replaces itself", async (operator) => {
+  await found(operator);
+  await using application = await Application.start(operator.client(...ENDPOINTS));
+  await operator.run(`balsa transfer c --endpoints ${apiOf("a")}`);
+  await operator.stop("c");
+  damageHardState(operator, "c");
+  start(operator, "c");
+  await operator.logs("c", "has replaced itself");
+  await operator.settled(apiOf("c"), "abc");
+  await application.verify();
 });
 
 procedure("new addresses, also for a damaged node", async (operator) => {
   await found(operator);
   await operator.stop("abc");
-  const path = operator.path("data/c/hard-state.balsa");
-  writeFileSync(path, readFileSync(path).fill(0xff, 16));
+  damageHardState(operator, "c");
 
   const command = section("recovery.md#New addresses").command("balsa serve");
   for (const name of "abc") {
@@ -176,6 +196,7 @@ procedure("all disks are empty", async (operator) => {
 
 procedure("rival clusters", async (operator) => {
   await found(operator);
+  await using application = await Application.start(operator.client(...ENDPOINTS));
   await operator.stop("b");
   await operator.run(`${LOST_MAJORITY.command("data/b --yes")} --force`);
   start(operator, "b");
@@ -185,12 +206,14 @@ procedure("rival clusters", async (operator) => {
 
   const steps = section("recovery.md#Rival clusters");
   await operator.run(steps.command("balsa backup"));
-  expect(await operator.run(steps.command("backup verify"))).toContain("1 key");
+  expect(await operator.run(steps.command("backup verify"))).toContain("restores");
+  await application.progress();
   await operator.stop("b", "SIGTERM");
   await operator.run(steps.command("mv "));
   operator.start("b", steps.command("balsa serve"));
   await operator.settled(apiOf("b"), "abc");
   expect(await read(operator, apiOf("b"))).toBe("kept");
+  await application.verify();
 });
 
 procedure("undoing a mistake, and a backup of the revision before it", async (operator) => {
@@ -215,24 +238,4 @@ procedure("undoing a mistake, and a backup of the revision before it", async (op
   await operator.run("mv before.backup balsa.backup");
   const verified = await operator.run(section("backup.md#Take a backup").command("verify"));
   expect(verified).toContain("revision 41");
-});
-
-procedure("replacing a lost node that has an ID", async (operator) => {
-  const cluster = [1, 2, 3].map((id) => `${id}=127.0.0.1:908${id}`).join();
-  for (const id of "123") {
-    operator.start(id, `balsa serve --id ${id} --cluster ${cluster} --api 127.0.0.1:808${id}`);
-  }
-  await operator.settled("127.0.0.1:8081", "123");
-  await operator.client("127.0.0.1:8081").set("key", "kept");
-  await operator.stop("3");
-  await operator.client("127.0.0.1:8081").set("other", "written");
-
-  const adding = section("membership.md#Adding a node");
-  await operator.run(adding.command("curl -X POST"));
-  operator.start("4", adding.command("balsa serve"));
-  await operator.settled("127.0.0.1:8084", "124?");
-  const remove = section("membership.md#Removing a node").command("curl");
-  await operator.run(remove.replace("members/1", "members/3"));
-  await operator.settled("127.0.0.1:8084", "124");
-  expect(await read(operator, "127.0.0.1:8084")).toBe("kept");
 });

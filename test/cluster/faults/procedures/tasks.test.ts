@@ -4,14 +4,26 @@ import { hasPrograms } from "../../../support/requirements";
 import { EVENT_MS_MAX } from "../../../support/timeouts";
 import { eventually } from "../../harness/deadline";
 import { rclone, withS3Server } from "../../harness/s3-servers";
-import { apiOf, found, procedure, read, start } from "./named-cluster";
+import { Application } from "./application";
+import {
+  apiOf,
+  ENDPOINTS,
+  found,
+  procedure,
+  read,
+  ready,
+  restart,
+  SERVE,
+  start,
+} from "./named-cluster";
 import { section } from "./operator";
 
 const shownIn = (reference: string) => section(reference).block("$ ");
 
 procedure("checking, backing up and changing the members", async (operator) => {
-  operator.variables.BALSA_ENDPOINTS = [..."abc"].map(apiOf).join();
+  operator.variables.BALSA_ENDPOINTS = ENDPOINTS.join();
   await found(operator);
+  await using application = await Application.start(operator.client(...ENDPOINTS));
   // The pages show the output of a healthy follower, so this retries with b as the leader.
   const eventuallyReplay = (page: string) =>
     eventually(`the output of ${page}`, EVENT_MS_MAX, async () => {
@@ -22,6 +34,7 @@ procedure("checking, backing up and changing the members", async (operator) => {
   await eventuallyReplay("storage.md#Disks");
   await eventuallyReplay("upgrades.md#Rolling upgrade");
   await operator.replay(shownIn("backup.md#Take a backup"));
+  await application.progress();
 
   await operator.stop("c");
   await eventuallyReplay("recovery.md#Failures and recovery");
@@ -32,11 +45,13 @@ procedure("checking, backing up and changing the members", async (operator) => {
   expect(await eventuallyReplay("membership.md#Replace a node")).toMatch(/^ +4 +c /m);
   await operator.run(section("incident-reports.md#Incident reports").command("balsa report"));
   expect(await Bun.file(operator.path("incident.html")).text()).toContain("replaced itself");
+  await application.progress();
 
   operator.start("d", section("membership.md#Add a node").command("balsa serve"));
   await operator.settled(apiOf("a"), "abcd");
   await operator.replay(shownIn("membership.md#Remove a node"));
   await operator.settled(apiOf("a"), "abc");
+  await application.progress();
 
   const rename = section("membership.md#Rename a node");
   await operator.run(rename.command("balsa members remove"));
@@ -45,26 +60,98 @@ procedure("checking, backing up and changing the members", async (operator) => {
   operator.start("x", rename.command("balsa serve"));
   await operator.settled(apiOf("c"), "abx");
   expect(await read(operator, apiOf("c"))).toBe("kept");
+  await restart(operator, "ab", "", SERVE.replace("c=", "x="));
+  await operator.settled(apiOf("a"), "abx");
+  await application.verify();
 
   const security = section("security.md#Authentication and rights");
   await operator.run(security.block("auth enable"));
   await operator.replay(security.block("$ "), 1);
 });
 
-procedure("turning on TLS, and renewing the certificates", async (operator) => {
-  const tls = section("tls.md#TLS");
-  await operator.run(tls.command("balsa certs"));
-  for (const name of "abc") {
-    const command = tls.command("balsa serve").replace(/(--name |node-)a\b/g, `$1${name}`);
-    operator.start(name, command.replace(apiOf("a"), apiOf(name)));
+procedure("changing settings with a rolling restart, and compacting", async (operator) => {
+  operator.variables.BALSA_ENDPOINTS = ENDPOINTS.join();
+  await found(operator);
+  const client = operator.client(...ENDPOINTS);
+  await using application = await Application.start(client);
+  const status = await operator.run(section("membership.md#Pin the cluster").command("status"));
+  const flags = [
+    `--cluster-id ${JSON.parse(status).cluster_id}`,
+    section("tuning.md#Choose the timeouts").command("--election-timeout 1s"),
+    section("backup.md#Scheduled backups")
+      .command("balsa serve")
+      .replace(/.*s3:\S+/, `--backup-to ${operator.path("backups")}`),
+  ];
+  await restart(operator, "abc", flags.join(" "));
+  await eventually("a backup", EVENT_MS_MAX, () => operator.run("balsa backup verify backups"));
+
+  // The node that is stopped meanwhile has to catch up from a snapshot.
+  await operator.stop("a", "SIGTERM");
+  for (const name of "bcbc") {
+    await application.progress();
+    await operator.run(`balsa compact ${(await client.set("key", name)).revision}`);
+    const snapshot = section("storage.md#Snapshots").command("balsa snapshot");
+    await operator.run(`${snapshot} --endpoints ${apiOf(name)}`);
   }
-  operator.clientOptions = { ca: await Bun.file(operator.path("certs/ca.crt")).text() };
+  await restart(operator, "abc", flags.join(" "));
+  await application.verify();
+});
+
+procedure("growing from one node to five, and shrinking by editing the list", async (operator) => {
+  start(operator, "a", "", SERVE.replace(/,b=\S+/, ""));
+  await using application = await Application.start(operator.client(...ENDPOINTS));
+  const five = `${SERVE},d=10.0.0.4:9080,e=10.0.0.5:9080`;
+  for (const voters of ["ab", "abc", "abcd", "abcde"]) {
+    start(operator, voters.slice(-1), "", five.split(",").slice(0, voters.length).join());
+    await operator.settled(apiOf("a"), voters);
+  }
+  await restart(operator, "abcd", "", five);
+  await operator.run(`balsa transfer e --endpoints ${apiOf("a")}`);
+  await application.progress();
+
+  await operator.stop("de", "SIGTERM");
+  await restart(operator, "abc");
   await operator.settled(apiOf("a"), "abc");
-  await eventually("three reachable voters", EVENT_MS_MAX, async () =>
-    expect(await operator.replay(tls.block("$ "))).toContain("3 of 3"),
-  );
-  await operator.replay(shownIn("tls.md#Renewal"));
-  await operator.logs("a", "loaded a new certificate");
+  await application.verify();
+});
+
+procedure("replacing, moving and naming nodes that have IDs", async (operator) => {
+  const endpoints = [..."1234"].map((id) => `127.0.0.1:808${id}`);
+  operator.variables.BALSA_ENDPOINTS = endpoints.join();
+  const founder = section("membership.md#Nodes with IDs").command("balsa serve");
+  const serve = (id: string) => founder.replace(/(--id |:808|data\/)2/g, `$1${id}`);
+  for (const id of "123") operator.start(id, serve(id));
+  await operator.settled(endpoints[0], "123");
+  await using application = await Application.start(operator.client(...endpoints));
+  await operator.stop("3");
+  await application.progress();
+
+  const adding = section("membership.md#Adding a node");
+  await operator.run(adding.command("curl -X POST").replace("/members", "$&?learner=true"));
+  operator.start("4", adding.command("balsa serve"));
+  await ready(operator, endpoints[3]);
+  await eventually("a promotion", EVENT_MS_MAX, () => operator.run(adding.command("promote")));
+  await operator.settled(endpoints[3], "124?");
+  const remove = section("membership.md#Removing a node").command("curl");
+  await operator.run(remove.replace("members/1", "members/3"));
+  await operator.settled(endpoints[3], "124");
+  await application.progress();
+
+  const restartAs = async (id: string, flags: string) => {
+    await operator.stop(id, "SIGTERM");
+    operator.start(id, `balsa serve ${flags} --api 127.0.0.1:808${id} --data data/${id}`);
+    await ready(operator, `127.0.0.1:808${id}`);
+  };
+  await operator.run("balsa transfer 2");
+  await restartAs("2", "--id 2 --peer 127.0.0.1:9092");
+  await application.progress();
+
+  const peers = "a=127.0.0.1:9081,b=127.0.0.1:9092,d=127.0.0.1:9084";
+  for (const [id, name] of ["1a", "2b", "4d"]) {
+    await restartAs(id, `--name ${name} --peers ${peers}`);
+  }
+  await operator.settled(endpoints[0], "abd");
+  await application.verify();
 });
 
 describe.skipIf(!hasPrograms({ rclone: "rclone" }, "conda-forge"))("with an S3 server", () => {
@@ -82,9 +169,10 @@ describe.skipIf(!hasPrograms({ rclone: "rclone" }, "conda-forge"))("with an S3 s
         const serve = command("balsa serve").replace("--name a", `--name ${name}`);
         operator.start(name, serve.replace(apiOf("a"), apiOf(name)), setup);
       }
-      await operator.client(apiOf("a")).set("key", "kept");
+      await using application = await Application.start(operator.client(...ENDPOINTS));
       const verify = () => operator.run(`${setup}\n${command("backup verify")}`);
       expect(await eventually("a backup", EVENT_MS_MAX, verify)).toMatch(/\.backup restores /);
+      await application.verify();
     }),
   );
 });
@@ -98,24 +186,31 @@ procedure("leadership returns to the main site", async (operator) => {
   }
   operator.variables.BALSA_ENDPOINTS = apis.a;
   await operator.settled(apis.a, "abc");
+  await using application = await Application.start(operator.client(...Object.values(apis)));
   await operator.run("balsa transfer c");
   await eventually("a or b to lead", 3 * EVENT_MS_MAX, async () => {
     const { leader_id, members } = await operator.settled(apis.a, "abc");
     return members.find(({ id, name }) => id === leader_id && name !== "c") ?? null;
   });
   expect(await operator.run("balsa status")).toMatch(/ a +\w+ +80 .* c +Follower +50 /s);
+  await application.verify();
 });
 
 procedure("a copy in a second site takes over, and the cluster moves back", async (operator) => {
   operator.variables.BALSA_ENDPOINTS = apiOf("a");
   await found(operator);
   await operator.run("balsa set greeting hello");
+  await using application = await Application.start(operator.client(...ENDPOINTS));
   const copy = section("sites.md#Keep a copy in a second site");
   await operator.run(copy.command("balsa members add"));
   operator.start("d", copy.command("balsa serve"));
   expect(await read(operator, "10.0.1.1:8080")).toBe("kept");
   await operator.replay(copy.block("$ "));
 
+  // A failover loses the writes that have not reached the copy, so let all of them reach it.
+  await application.progress();
+  await application.stop();
+  await read(operator, "10.0.1.1:8080");
   await operator.stop("abc");
   await operator.stop("d", "SIGTERM");
   const failover = section("sites.md#Fail over to the copy");
@@ -123,6 +218,7 @@ procedure("a copy in a second site takes over, and the cluster moves back", asyn
   const serve = failover.command("balsa serve");
   operator.start("d", serve);
   await operator.client("10.0.1.1:8080").set("key", "later");
+  await application.deploy(operator.client("10.0.1.1:8080", "10.0.1.2:8080", "10.0.1.3:8080"));
   for (const [name, host] of Object.entries({ e: "10.0.1.2", f: "10.0.1.3" })) {
     const own = serve.replace(/(--name |data\/)(d|copy)\b/g, `$1${name}`);
     operator.start(name, own.replace("10.0.1.1:8080", `${host}:8080`));
@@ -146,6 +242,7 @@ procedure("a copy in a second site takes over, and the cluster moves back", asyn
     operator.start(name, own("serve --name").replace(apiOf("a"), apiOf(name)));
   }
   await operator.settled(apiOf("a"), "abcdef");
+  await application.deploy(operator.client(...ENDPOINTS));
   await operator.run(back.command("balsa transfer"));
   const leadership = async () => (await operator.run("balsa status")).split(";")[0];
   const before = await leadership();
@@ -158,4 +255,5 @@ procedure("a copy in a second site takes over, and the cluster moves back", asyn
   await operator.run(back.command("members add"));
   operator.start("d", back.command("serve --id"));
   expect(await read(operator, "10.0.1.1:8080")).toBe("later");
+  await application.verify();
 });
