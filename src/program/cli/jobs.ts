@@ -6,13 +6,17 @@
  * in one transaction, and only if the job has not changed since they read it.
  */
 import {
-  isStateValue,
+  isRestorableState,
   mayBeInQueue,
-  readStateKey,
+  parseStateKey,
   releasedState,
   type StateKey,
   TIME_DIGITS,
 } from "../../client/queue/store";
+import { TXN_OPERATIONS_MAX } from "../../model/limits";
+
+/** A job takes up to four operations: a nested transaction, its value, and two state keys. */
+export const BATCH_JOBS_MAX = TXN_OPERATIONS_MAX / 4;
 
 /** `key` is null if it is binary, and `value` is absent if it was not read. */
 interface KeyItem {
@@ -23,21 +27,23 @@ interface KeyItem {
 export interface JobState<Item> extends StateKey {
   readonly key: string;
   readonly item: Item;
+  /** Further states of the job, as an earlier job with its ID can leave. They are not restored. */
+  readonly leftovers: readonly Item[];
 }
 
 /** The states of jobs, by the key of their value. */
 export type JobStates<Item> = ReadonlyMap<string, JobState<Item>>;
 
 /** Returns the ways in which an item can be the state of a job. */
-function readState<Item extends KeyItem>(item: Item): JobState<Item>[] {
+function asStates<Item extends KeyItem>(item: Item): JobState<Item>[] {
   const { key, value } = item;
   if (key === null || !mayBeInQueue(key)) return [];
-  return readStateKey(key)
-    .filter(({ folder }) => value === undefined || isStateValue(folder, value))
-    .map((state) => ({ ...state, key, item }));
+  return parseStateKey(key)
+    .filter(({ folder }) => value === undefined || isRestorableState(folder, value))
+    .map((state) => ({ ...state, key, item, leftovers: [] }));
 }
 
-export const mayBeState = (item: KeyItem): boolean => readState(item).length > 0;
+export const mayBeState = (item: KeyItem): boolean => asStates(item).length > 0;
 
 /** Returns the items that have the form of a state, and whose job has a value. */
 export function findStates<Item extends KeyItem>(
@@ -46,10 +52,15 @@ export function findStates<Item extends KeyItem>(
 ): JobStates<Item> {
   const states = new Map<string, JobState<Item>>();
   for (const item of items) {
-    const state = readState(item).find(({ valueKey }) => hasKey(valueKey));
-    // A dead letter beside another state is left over from an earlier job with the same ID.
-    if (state === undefined || (state.folder === "dead" && states.has(state.valueKey))) continue;
-    states.set(state.valueKey, state);
+    const state = asStates(item).find(({ valueKey }) => hasKey(valueKey));
+    if (state === undefined) continue;
+    const other = states.get(state.valueKey);
+    if (other === undefined) {
+      states.set(state.valueKey, state);
+      continue;
+    }
+    const [kept, dropped] = state.folder === "dead" ? [other, state] : [state, other];
+    states.set(state.valueKey, { ...kept, leftovers: [...other.leftovers, dropped.item] });
   }
   return states;
 }

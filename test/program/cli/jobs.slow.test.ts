@@ -24,6 +24,7 @@ async function command(args: string[], { input = "", wrapTxn = (send, txn) => se
     client: {
       page: (options) => client.page(options),
       list: (options) => client.list(options),
+      watch: (options) => client.watch(options),
       txn: (txn, options) => wrapTxn((sent) => client.txn(sent, options), txn),
     },
     terminal: {
@@ -192,11 +193,49 @@ describe.each(["import", "rollback"])("%s", (name) => {
     expect(await balsa.client.count("mail/")).toBe(0);
   });
 
+  test("restores the jobs whose states a worker has dropped for lack of a value", async () => {
+    const queue = await begin();
+    await queue.addMany(jobs("due", 5, 1));
+    const undo = await mistake(() => balsa.client.deletePrefix("mail/jobs/"));
+    const ran: string[] = [];
+    await queue.work(({ id }) => ran.push(id));
+    await balsa.advance(5_000);
+    expect((await queue.counts()).delayed).toBe(0);
+    expect((await undo[name]()).code).toBe(0);
+    await balsa.advance(5_000);
+    expect(ran.length).toBe(5);
+  });
+
+  test("replaces a state that has outlived the job's value", async () => {
+    const queue = await begin();
+    await queue.add(1, { id: "a" });
+    const undo = await mistake(() =>
+      balsa.client
+        .transact(async (tx) => {
+          await tx.queue("mail").reschedule("a", { delayMs: 5_000 });
+          tx.delete("mail/jobs/a");
+        })
+        .then(() => balsa.client.page({ limit: 1 })),
+    );
+    await undo[name]();
+    expect(await queue.counts()).toEqual({ ready: 1, delayed: 0, active: 0, dead: 0 });
+  });
+
+  test("does not give a job the dead letter of an earlier one with its ID", async () => {
+    const queue = await begin();
+    await addDeadLetter(queue, "a");
+    await balsa.client.delete("mail/jobs/a");
+    await queue.add("new", { id: "a" });
+    await (await mistake(() => balsa.client.deletePrefix("mail/dead/")))[name]();
+    expect(await queue.deadLetters.remove("a")).toBe(false);
+    expect(await queue.get("a")).toMatchObject({ state: "ready", value: "new" });
+  });
+
   test("writes keys that only resemble a job as they are", async () => {
     await begin();
     const values = {
       "mail/active/0123456789abcdef0123456789abcdef/lone": { attempts: 1 },
-      "mail/active/w1/other": { owner: "ann" },
+      "mail/active/host-1/other": { attempts: 3, owner: "ann" },
       "mail/jobs/other": 1,
     };
     for (const [key, value] of Object.entries(values)) await balsa.client.set(key, value);
@@ -219,6 +258,19 @@ test("a rollback deletes the jobs that a mistake added, but not one that has sta
   expect(await queue.counts()).toEqual({ ready: 0, delayed: 0, active: 1, dead: 0 });
   expect(await queue.get("wrong/3")).toMatchObject({ state: "active", value: 0 });
   expect(await balsa.client.count("mail/jobs/")).toBe(1);
+});
+
+test("a repeated rollback does not run the jobs again that the first one restored", async () => {
+  const queue = await begin();
+  await queue.addMany(jobs("ready", 5));
+  const undo = await mistake();
+  let runs = 0;
+  await queue.work(() => runs++);
+  for (const code of [0, 1]) {
+    expect((await undo.rollback()).code).toBe(code);
+    await balsa.advance(1_000);
+    expect(runs).toBe(5);
+  }
 });
 
 test("an import changes the values of waiting jobs and dead letters", async () => {

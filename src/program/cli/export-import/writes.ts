@@ -5,12 +5,15 @@ import { TXN_OPERATIONS_MAX } from "../../../model/limits";
 import { inTransactions, writeEach } from "../batches";
 import type { Context } from "../context";
 import { formatKeyCount } from "../format";
-import { findStates, type JobStates, type RestoredState, restoreStates } from "../jobs";
+import {
+  BATCH_JOBS_MAX,
+  findStates,
+  type JobStates,
+  type RestoredState,
+  restoreStates,
+} from "../jobs";
 import { createProgress } from "../progress";
 import { type ImportRecord, readRecords } from "./records";
-
-/** Each job takes three operations: a nested transaction and two writes. */
-const BATCH_JOBS_MAX = Math.floor(TXN_OPERATIONS_MAX / 3);
 
 export interface CheckedInput {
   /** The number of records. */
@@ -23,7 +26,7 @@ export interface ImportResult {
   /** The keys whose TTL was over at the export. Writing one would delete a live key. */
   expired: number;
   /** The jobs that the cluster has in another state, such as those that are running. */
-  keptJobs: number;
+  skippedJobs: number;
   /** The revision of the last write, or null if nothing was written. */
   revision: number | null;
 }
@@ -47,12 +50,13 @@ export async function writeRecords(
 ): Promise<ImportResult> {
   const { client, signal, wallMs } = context;
   const progress = createProgress(context);
-  const result: ImportResult = { imported: 0, expired: 0, keptJobs: 0, revision: null };
+  const result: ImportResult = { imported: 0, expired: 0, skippedJobs: 0, revision: null };
   const stored = await readQueues(context, jobs);
   const jobValues = new Map<string, ImportRecord>();
 
   function* plainRecords(): Generator<ImportRecord> {
-    const stateLines = new Set([...jobs.values()].map(({ item }) => item.line));
+    const states = [...jobs.values()].flatMap(({ item, leftovers }) => [item, ...leftovers]);
+    const stateLines = new Set(states.map(({ line }) => line));
     for (const record of readRecords(input)) {
       if (record.key !== null && jobs.has(record.key)) jobValues.set(record.key, record);
       else if (record.isExpired) result.expired++;
@@ -65,7 +69,7 @@ export async function writeRecords(
       const value = jobValues.get(restored.state.valueKey);
       const write = value && planJob(value, restored, stored);
       if (write) yield write;
-      else result.keptJobs++;
+      else result.skippedJobs++;
     }
   }
 
@@ -85,7 +89,7 @@ export async function writeRecords(
   for (const batch of inTransactions(jobWrites(), BATCH_JOBS_MAX, ({ bytes }) => bytes)) {
     const writes = batch.map(({ txn }) => txn);
     for (const revision of await send(batch[0]?.line, writeEach(context, writes))) {
-      if (revision === null) result.keptJobs++;
+      if (revision === null) result.skippedJobs++;
       else result.imported += 2;
       result.revision = revision ?? result.revision;
     }
@@ -107,7 +111,7 @@ async function readQueues(
     }
   }
   const modRevisions = new Map(items.map(({ key, mod_revision }) => [key, mod_revision]));
-  return { modRevisions, states: findStates(items, (key) => modRevisions.has(key)) };
+  return { modRevisions, states: findStates(items, (key) => jobs.has(key)) };
 }
 
 /** Returns the write of a job, or null if that would give the job a second state. */
@@ -117,16 +121,19 @@ function planJob(
   { modRevisions, states }: StoredQueues,
 ): JobWrite | null {
   const stateKey = released?.key ?? state.key;
-  if ((states.get(state.valueKey)?.key ?? stateKey) !== stateKey) return null;
-  const keys = [state.valueKey, stateKey];
+  const storedKey = states.get(state.valueKey)?.key ?? stateKey;
+  const replaced = storedKey === stateKey ? [] : [storedKey];
+  // A state without a value belongs to no job, so it can be replaced.
+  if (replaced.length > 0 && modRevisions.has(state.valueKey)) return null;
+  const keys = [state.valueKey, stateKey, ...replaced];
   const stateWrite = released ? { set: stateKey, value: released.value } : state.item.operation;
   return {
     line: state.item.line,
     // The conditions repeat the keys.
-    bytes: value.bytes + state.item.bytes + Buffer.byteLength(keys.join("")),
+    bytes: value.bytes + state.item.bytes + Buffer.byteLength([...keys, ...replaced].join("")),
     txn: {
       if: keys.map((key) => ({ key, mod_revision: modRevisions.get(key) ?? 0 })),
-      then: [value.operation, stateWrite],
+      then: [value.operation, stateWrite, ...replaced.map((key) => ({ delete: key }))],
     },
   };
 }

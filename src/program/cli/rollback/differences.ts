@@ -35,35 +35,32 @@ export interface Difference {
 
 /** Returns null if there is nothing to undo, or if an earlier rollback has undone it. */
 export function compareVersions(versions: Versions): Difference | null {
-  const { current, from, to } = versions;
+  const { current, from, isWrittenSince, to } = versions;
   if (isEquivalent(to, from)) return null;
   const restored = isExpired(to) ? undefined : to;
-  if (isWrittenSince(versions) && isEquivalent(restored, current)) return null;
+  if (isWrittenSince && isEquivalent(restored, current)) return null;
   const skip = (reason: SkipReason) => toDifference(versions, wantedOf(to), reason);
   if (isLeased(to) || isLeased(from)) return skip("leased");
   if (isExpired(to) && (from === undefined || isExpired(from))) return skip("expired");
   if (to && from && isRenewal(to, from)) return skip("extended");
-  if (isWrittenSince(versions)) return skip("conflict");
+  if (isWrittenSince) return skip("conflict");
   return toDifference(versions, wantedOf(restored), null);
 }
 
 export const toDifference = (
-  { from, key, key_encoding }: Versions,
+  { current, key, key_encoding }: Versions,
   wanted: Wanted | null,
   skipped: SkipReason | null,
 ): Difference => ({
   key,
   ...(key_encoding && { key_encoding }),
   wanted,
-  modRevision: from?.item.mod_revision ?? 0,
+  modRevision: current?.item.mod_revision ?? 0,
   skipped,
 });
 
 export const wantedOf = (version: Version | undefined): Wanted | null =>
   version ? { value: version.item.value, expiresAtMs: version.expiresAtMs } : null;
-
-export const isWrittenSince = ({ current, from }: Versions): boolean =>
-  current?.item.mod_revision !== from?.item.mod_revision;
 
 export const isLeased = (version: Version | undefined): boolean =>
   version?.item.lease !== undefined;

@@ -1,4 +1,5 @@
 /** Finds the writes that undo the changes to a prefix between two revisions. */
+import type { KeyValue } from "../../../client/index";
 import { mayBeInQueue } from "../../../client/queue/store";
 import type { Context } from "../context";
 import { formatKeyCount } from "../format";
@@ -9,7 +10,6 @@ import {
   type Difference,
   isEquivalent,
   isLeased,
-  isWrittenSince,
   toDifference,
   type Wanted,
   wantedOf,
@@ -39,69 +39,70 @@ export async function planRollback(context: Context, span: Span): Promise<Plan> 
     progress(() => `compared ${formatKeyCount(compared)}`);
   }
   const jobs = findJobs(queueKeys, context.wallMs());
-  const keysOfJobs = new Set(jobs.flat().map(({ versions }) => versions.key));
+  const keysOfJobs = new Set(
+    jobs.flatMap(({ leftovers, wanted }) => [...wanted.keys(), ...leftovers]),
+  );
   return {
     keys: differences.filter(({ key, key_encoding }) => key_encoding || !keysOfJobs.has(key)),
-    jobs: jobs.map(compareJob).filter((job) => job.length > 0),
+    jobs: jobs.map((job) => compareJob(job, queueKeys)).filter((job) => job.length > 0),
   };
 }
 
 const mayBelongToJob = ({ from, key, key_encoding, to }: Versions): boolean =>
   key_encoding === undefined && mayBeInQueue(key) && !isLeased(to) && !isLeased(from);
 
-/** A key of a job, and what it must hold after the rollback. */
-interface JobKey {
-  readonly versions: Versions;
-  readonly wanted: Wanted | null;
+/** The keys that a rollback must consider together. */
+interface Job {
+  readonly valueKey: string;
+  /** What the value and each state key must hold after the rollback. */
+  readonly wanted: ReadonlyMap<string, Wanted | null>;
+  readonly leftovers: readonly string[];
 }
 
-interface StateItem {
-  readonly key: string;
-  readonly value: unknown;
-  readonly versions: Versions;
-}
-
-/** Returns the keys of each job that exists at either revision, in the order of the old jobs. */
-function findJobs(keys: ReadonlyMap<string, Versions>, nowMs: number): JobKey[][] {
-  const itemsAt = (side: "to" | "from"): StateItem[] =>
-    [...keys.values()].flatMap((versions) => {
-      const version = versions[side];
-      return version ? { key: versions.key, value: version.item.value, versions } : [];
-    });
+/** Returns each job that exists at either revision. The old ones come last, in their order. */
+function findJobs(keys: ReadonlyMap<string, Versions>, nowMs: number): Job[] {
+  const itemsAt = (side: "to" | "from" | "current") =>
+    [...keys.values()].flatMap((versions) => versions[side]?.item ?? []);
   const oldStates = findStates(itemsAt("to"), (key) => keys.get(key)?.to !== undefined);
-  const newStates = findStates(itemsAt("from"), (key) => keys.has(key));
-  const versionsOf = (key: string): Versions =>
-    keys.get(key) ?? { key, to: undefined, from: undefined, current: undefined };
+  const fromStates = findStates(itemsAt("from"), (key) => keys.has(key));
+  const currentStates = findStates(itemsAt("current"), (key) => keys.has(key));
 
-  const keysOf = (valueKey: string, restored?: RestoredState<StateItem>): JobKey[] => {
+  const toJob = (valueKey: string, restored?: RestoredState<KeyValue>): Job => {
+    const oldOf = (key: string) => wantedOf(keys.get(key)?.to);
     // A later entry for the same key replaces an earlier one.
-    const wanted = new Map([[valueKey, wantedOf(versionsOf(valueKey).to)]]);
-    const newState = newStates.get(valueKey);
-    if (newState) wanted.set(newState.key, null);
-    if (restored) {
-      const { released, state } = restored;
-      wanted.set(state.key, released ? null : wantedOf(state.item.versions.to));
-      if (released) wanted.set(released.key, { value: released.value, expiresAtMs: null });
+    const wanted = new Map([[valueKey, oldOf(valueKey)]]);
+    for (const state of [fromStates.get(valueKey), currentStates.get(valueKey)]) {
+      if (state) wanted.set(state.key, null);
     }
-    return [...wanted].map(([key, value]) => ({ versions: versionsOf(key), wanted: value }));
+    if (restored === undefined) return { valueKey, wanted, leftovers: [] };
+    const { released, state } = restored;
+    wanted.set(state.key, released ? null : oldOf(state.key));
+    if (released) wanted.set(released.key, { value: released.value, expiresAtMs: null });
+    return { valueKey, wanted, leftovers: state.leftovers.map(({ key }) => key) };
   };
-  const added = [...newStates.keys()].filter((valueKey) => !oldStates.has(valueKey));
+  const added = [...fromStates.keys()].filter((valueKey) => !oldStates.has(valueKey));
   return [
-    ...added.map((valueKey) => keysOf(valueKey)),
-    ...restoreStates(oldStates, nowMs).map((old) => keysOf(old.state.valueKey, old)),
+    ...added.map((valueKey) => toJob(valueKey)),
+    ...restoreStates(oldStates, nowMs).map((old) => toJob(old.state.valueKey, old)),
   ];
 }
+
+const ABSENT = { to: undefined, from: undefined, current: undefined, isWrittenSince: false };
 
 /**
  * Returns the writes of a job. They include a value that has not changed, because its revision is
  * what keeps a repeated rollback from adding a second state.
  */
-function compareJob(keys: readonly JobKey[]): Difference[] {
+function compareJob({ valueKey, wanted }: Job, keys: ReadonlyMap<string, Versions>): Difference[] {
+  const versionsOf = (key: string): Versions => keys.get(key) ?? { key, ...ABSENT };
+  const all = [...wanted.keys()].map(versionsOf);
   const isAsBefore = (side: "from" | "current") =>
-    keys.every(({ versions }) => isEquivalent(versions.to, versions[side]));
+    all.every((versions) => isEquivalent(versions.to, versions[side]));
   if (isAsBefore("from") || isAsBefore("current")) return [];
-  const skipped = keys.some(({ versions }) => isWrittenSince(versions)) ? "conflict" : null;
-  return keys
-    .filter(({ versions, wanted }) => wanted !== null || versions.from !== undefined)
-    .map(({ versions, wanted }) => toDifference(versions, wanted, skipped));
+  // If the value was deleted, a worker that drops the state only completes that mistake.
+  const value = versionsOf(valueKey);
+  const hasConflict = (value.from ? all : [value]).some(({ isWrittenSince }) => isWrittenSince);
+  return all
+    .map((one) => toDifference(one, wanted.get(one.key) ?? null, hasConflict ? "conflict" : null))
+    .filter((difference) => difference.wanted !== null || difference.modRevision !== 0);
 }

@@ -1,7 +1,7 @@
 /** Lists the keys of a prefix at the revisions that a rollback compares. */
 import type { KeyValue } from "../../../client/index";
 import { LIST_ITEMS_MAX } from "../../../model/limits";
-import type { Context } from "../context";
+import { type Context, createOutageReporter } from "../context";
 
 /** The writes to undo are those after `toRevision`, up to `fromRevision`. */
 export interface Span {
@@ -25,14 +25,17 @@ export interface Versions {
   readonly to: Version | undefined;
   readonly from: Version | undefined;
   readonly current: Version | undefined;
+  /** Whether the key was written or deleted after `fromRevision`. */
+  readonly isWrittenSince: boolean;
 }
 
 /** Yields the keys that exist at any of the revisions, in key order. */
 export async function* listVersions(context: Context, span: Span): AsyncGenerator<Versions> {
+  const written = await findLaterWrites(context, span);
   const listAt = (revision: number) => new Listing(context, span.prefix, revision);
   const to = listAt(span.toRevision);
   const from = listAt(span.fromRevision);
-  const current = span.currentRevision === span.fromRevision ? null : listAt(span.currentRevision);
+  const current = written.size === 0 ? null : listAt(span.currentRevision);
   const listings = current ? [to, from, current] : [to, from];
   for (;;) {
     const drained = listings.filter(({ needsPage }) => needsPage);
@@ -47,9 +50,32 @@ export async function* listVersions(context: Context, span: Span): AsyncGenerato
       to: to.take(first),
       from: fromVersion,
       current: current ? current.take(first) : fromVersion,
+      isWrittenSince: current !== null && written.has(identityOf(first.item)),
     };
   }
 }
+
+/**
+ * Returns the keys that were written after `fromRevision`. Listings would miss one that was created
+ * and deleted again, such as a session that has logged out, or a job that has been completed.
+ */
+async function findLaterWrites(context: Context, span: Span): Promise<ReadonlySet<string>> {
+  const { currentRevision, fromRevision, prefix } = span;
+  const { client, isJson, signal } = context;
+  const written = new Set<string>();
+  if (fromRevision >= currentRevision) return written;
+  const onLost = isJson ? undefined : createOutageReporter(context, "the rollback").onLost;
+  const changes = client.watch({ prefix, from: fromRevision + 1, progress: true, onLost, signal });
+  for await (const { events, revision } of changes) {
+    if (revision <= currentRevision) for (const event of events) written.add(identityOf(event));
+    if (revision >= currentRevision) break;
+  }
+  signal.throwIfAborted();
+  return written;
+}
+
+const identityOf = ({ key, key_encoding }: Pick<KeyValue, "key" | "key_encoding">): string =>
+  `${key_encoding}:${key}`;
 
 /** The keys at one revision, read a page at a time. */
 class Listing {

@@ -2,6 +2,7 @@
 import type { Operation, Txn } from "../../../client/index";
 import { TXN_OPERATIONS_MAX } from "../../../model/limits";
 import { inTransactions } from "../batches";
+import { BATCH_JOBS_MAX } from "../jobs";
 import { rawValue } from "../values";
 import type { Difference } from "./differences";
 import type { Plan } from "./plan";
@@ -11,8 +12,6 @@ type Group = readonly Difference[];
 
 /** A plain key takes two operations: a nested transaction and its write. */
 const BATCH_KEYS_MAX = TXN_OPERATIONS_MAX / 2;
-/** A job takes up to four, because it sets its value and replaces one state key with another. */
-const BATCH_JOBS_MAX = TXN_OPERATIONS_MAX / 4;
 
 /** Yields the contents of each transaction. Jobs come last, so that they run on restored data. */
 export function* inBatches({ jobs, keys }: Plan): Generator<readonly Group[]> {
