@@ -91,6 +91,7 @@ export const healthyDiagnostics = (change: Partial<Diagnostics> = {}): Diagnosti
   quota: null,
   recoveryAdvice: null,
   backupProblems: [],
+  lastBackup: null,
   flagProblems: [],
   leaderPriorities: new Map(),
   alarms: [],

@@ -33,6 +33,10 @@ export class BackupRun {
     this.#aborted.resolve(this.#abortReason);
   }
 
+  get isAborted(): boolean {
+    return this.#abortReason !== null;
+  }
+
   abortIfStalled(): void {
     const { clock, stallMs } = this.#options;
     if (clock.nowMs() - this.#progressAtMs < stallMs) return;

@@ -6,6 +6,7 @@ import type { Alarm } from "../../model/alarm";
 import type { ClusterStatus, QuotaStatus, Rival } from "../../model/cluster-status";
 import type { BudgetUsage } from "../../model/shares";
 import type { LogIndex, NodeId, Revision, Role } from "../../model/types";
+import type { LastBackup } from "../backups/backup-scheduler";
 import type { SlowSyncs } from "../health/slow-disk-detector";
 import type { Comparison } from "../health/state-comparison";
 import { getReachability, type PeerReachability, quorumAmong } from "../members/peer-reachability";
@@ -70,6 +71,8 @@ export interface Diagnostics {
   readonly leaseGrace: GraceStatus | null;
   /** Why scheduled backups are missing or at risk. */
   readonly backupProblems: readonly string[];
+  /** Null if this node has no backup schedule. */
+  readonly lastBackup: LastBackup | "none" | "not_leader" | null;
   /** Flags that are risky, or differ from those of other members. */
   readonly flagProblems: readonly string[];
   /** Includes this node, and every peer that has connected since it started. */
@@ -131,6 +134,7 @@ export function collectDiagnostics(
     store: { keys: projection.size, leases: projection.leases.size, revision: projection.revision },
     leaseGrace: parts.grace.status,
     backupProblems: parts.backupMonitor.problems(),
+    lastBackup: parts.backupScheduler?.lastBackup() ?? null,
     leaderPriorities: parts.view.leaderPriorities,
     flagProblems: parts.flagCheck.problems(),
   };

@@ -1,6 +1,7 @@
 /** The exact timing of scheduled backups, their retries and metrics, with a scripted target. */
 import { expect, test } from "bun:test";
 import { findAllBackups, findExpired, nextBackup } from "../../../src/actors/backups/backup-names";
+import { DELETE_FAILURES_MAX } from "../../../src/actors/backups/backup-pruner";
 import { BACKUP_STALL_MS, BackupScheduler } from "../../../src/actors/backups/backup-scheduler";
 import { noLeader } from "../../../src/model/errors";
 import { FakeClock } from "../../support/fake-clock";
@@ -25,7 +26,10 @@ function scheduling(intervalMs = 10_000) {
       for await (const _ of chunks) await state.onChunk();
       state.names.push(name);
     },
-    remove: async (name: string) => state.names.splice(state.names.indexOf(name), 1),
+    async remove(name: string) {
+      await state.onRemove?.(name);
+      state.names.splice(state.names.indexOf(name), 1);
+    },
   };
   const raft = { isServing: true, configuration: { voters: [], learners: [] } };
   const projection = { revision: 1, access: { index: 3 }, isRestoring: false };
@@ -149,6 +153,54 @@ test("an unlisted backup is not repeated by the retries within its interval", as
   await runUntil(60_000);
   expect([hidden.length, new Set(state.listedAtMs).size]).toEqual([1, 4]);
   expect(scheduler.problem()).toContain(`${hidden[0]} was stored but is not listed`);
+});
+
+const sequencesOf = (names: readonly string[]) => names.map((name) => Number(name.split("-")[3]));
+const refusing = (isLocked: (sequence: number) => boolean) => (name: string) => {
+  if (isLocked(sequencesOf([name])[0])) throw new Error("it is locked");
+};
+/** Backups of an earlier leader, whose state has changed since. */
+const earlierBackups = (count: number) =>
+  Array.from({ length: count }, (_, at) => {
+    const sequence = String(at + 1).padStart(6, "0");
+    return `balsa-c-01-${sequence}-19700101T000000Z-r0-i0.backup`;
+  });
+
+test("a refused delete fails nothing else, and an idle leader repeats it", async () => {
+  const { metric, runUntil, scheduler, state, take } = scheduling();
+  state.names.push(...earlierBackups(6));
+  state.onRemove = refusing((sequence) => sequence % 2 === 1);
+  await runUntil(11_000);
+  expect(sequencesOf(state.names)).toEqual([1, 3, 5, 6, 7]);
+  expect(scheduler.problem()).toMatch(/^3 old backups cannot be deleted.*: it is locked$/);
+  expect(take()).toEqual(["info: stored a backup", `warn: ${scheduler.problem()}`]);
+  expect(metric("failures_total")).toBe(1);
+  state.onRemove = null;
+  await runUntil(21_000);
+  expect([sequencesOf(state.names), scheduler.problem(), state.openCount]).toEqual([
+    [6, 7],
+    null,
+    0,
+  ]);
+});
+
+test("retention limits the failures of a pass, and the next continues after them", async () => {
+  const { runUntil, state } = scheduling();
+  const locked = DELETE_FAILURES_MAX + 20;
+  state.names.push(...earlierBackups(locked + 10));
+  state.onRemove = refusing((sequence) => sequence <= locked);
+  await runUntil(19_000);
+  expect(state.names).toHaveLength(locked + 11);
+  await runUntil(29_000);
+  expect(state.names).toHaveLength(locked + 2);
+});
+
+test("a delete that hangs does not stop the others for good", async () => {
+  const { runUntil, state } = scheduling();
+  state.names.push(...earlierBackups(4));
+  state.onRemove = (name) => (name.includes("-000001-") ? never() : null);
+  await runUntil(12_000 + BACKUP_STALL_MS);
+  expect(sequencesOf(state.names)).toEqual([1, 4, 5]);
 });
 
 const DRILL = "balsa-drill-01-000001-19700101T000005Z-r90-i90.backup";

@@ -18,6 +18,8 @@ export class BackupStore {
   readonly uploads: string[] = [];
   /** The files that listings leave out. */
   readonly unlisted = new Set<string>();
+  /** The files that cannot be deleted. */
+  readonly locked = new Set<string>();
   /** How long new backups stay unlisted. */
   listingLagMs: () => number = () => 0;
   /** The nodes that start without a schedule. */
@@ -107,6 +109,7 @@ export class BackupStore {
   }
 
   #remove(name: string): void {
+    if (this.locked.has(name)) throw new Error(`${name} is locked`);
     if (!this.files.delete(name) || name.endsWith(PARTIAL_SUFFIX)) return;
     if (!this.uploads.includes(name))
       this.cluster.violate(BACKUPS_RETAINED, `${name} is a foreign file`);

@@ -4,6 +4,7 @@ import {
   findOverlapping,
   nextBackup,
 } from "../../../src/actors/backups/backup-names";
+import { BackupPruner } from "../../../src/actors/backups/backup-pruner";
 import { BackupRun } from "../../../src/actors/backups/backup-run";
 import { BACKUP_STALL_MS } from "../../../src/actors/backups/backup-scheduler";
 import { KeyVersions } from "../../../src/store/kv/key-versions";
@@ -167,6 +168,34 @@ const unlistedBackupCounted: Mutant = {
   },
 };
 
+const retentionStopsAtRefusal: Mutant = {
+  id: "backups-retention-stops-at-refusal",
+  bug: "Retention starts with the newest surplus backup, and stops at the first refused delete.",
+  source: "ours: a bucket lock refuses to delete young objects",
+  caughtBy: [BACKUPS_RETAINED],
+  patches: (countCall) => [
+    replace<BackupPruner["prune"]>(BackupPruner.prototype, "prune", () => async (run, names) => {
+      countCall();
+      for (const name of names) await run.remove(name);
+      return { deleted: new Set(names), failure: null };
+    }),
+  ],
+  script: {
+    seedsMax: 1,
+    play(stage) {
+      const store = startBackups(stage);
+      for (const text of "abcdefg") {
+        writeAndBackUp(stage, store, text);
+        // The first backup is on hold, and the newest are locked for longer than they are kept.
+        const { locked, uploads } = store;
+        locked.clear();
+        for (const name of [...uploads.slice(0, 1), ...uploads.slice(-4)]) locked.add(name);
+      }
+      stage.demand(BACKUPS_RETAINED, () => store.files.size === store.locked.size, 5000);
+    },
+  },
+};
+
 const retainedBySequence: Mutant = {
   id: "backups-retained-by-sequence",
   bug: "Retention goes by sequence numbers, which start again in another node's directory.",
@@ -290,6 +319,7 @@ export const backupMutants: readonly Mutant[] = [
   uploadNeverTimesOut,
   listingIgnored,
   unlistedBackupCounted,
+  retentionStopsAtRefusal,
   retainedBySequence,
   otherClustersIgnored,
   otherClockIgnored,

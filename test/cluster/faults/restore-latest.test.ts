@@ -25,6 +25,13 @@ test("named nodes restore the latest backup after all disks are lost", () =>
     await eventually("a backup of the key", EVENT_MS_MAX, async () =>
       (await balsa([], ["backup", "list", location])).out.includes(`-r${revision}-`) ? true : null,
     );
+    for (const name of "abc") {
+      await eventually(`why to report that backup on ${name}`, EVENT_MS_MAX, async () => {
+        const { out } = await balsa([], ["why", "--endpoints", nodes.urlOf(name)]);
+        const last = `last backup was stored .* ago .* at revision ${revision}; nothing`;
+        return new RegExp(last).test(out.replaceAll(/\s+/g, " ")) || null;
+      });
+    }
     for (const name of "abc") await nodes.wipe(name);
 
     const restoring = [..."abc"].map((name) => {
