@@ -161,7 +161,7 @@ groups:
         for: 1m
         labels: { severity: warning }
         annotations:
-          summary: "A scheduled backup of {{ $labels.job }} failed in the last hour."
+          summary: "A scheduled backup of {{ $labels.job }}, or the deletion of an old one, failed in the last hour."
       - alert: BalsaBackupTooOld
         expr: max by (namespace, job) (balsa_backup_age_seconds > 2 * balsa_backup_interval_seconds)
         for: 10m
@@ -171,7 +171,7 @@ groups:
       - alert: BalsaBackupNotScheduled
         expr: >-
           (balsa_build_info unless on (namespace, job, instance) balsa_backup_interval_seconds)
-          and on (namespace, job) balsa_backup_interval_seconds
+          and on (namespace, job) max_over_time(balsa_backup_interval_seconds[7d])
         for: 10m
         labels: { severity: warning }
         annotations:

@@ -92,6 +92,7 @@ backup:
   # s3://bucket/prefix, or /backups together with existingClaim. Empty for no backups.
   to: ""
   every: 1h
+  # With hourly backups, 24 can be as little as one day. 240 outlasts a week.
   keep: 24
   # A Secret with S3_ACCESS_KEY_ID and S3_SECRET_ACCESS_KEY, and S3_ENDPOINT or S3_REGION.
   existingSecret: ""

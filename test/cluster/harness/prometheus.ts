@@ -22,7 +22,7 @@ export const readMonitoringFile = (name: string): string =>
 const shortenedRules = (): string =>
   readMonitoringFile("alerts.yaml")
     .replaceAll(/\bfor: \d+[smh]/g, "for: 1s")
-    .replaceAll(/\[\d+[smh]\]/g, `[${WINDOW}]`)
+    .replaceAll(/\[\d+[smhd]\]/g, `[${WINDOW}]`)
     .replaceAll(/\boffset \d+[smh]/g, `offset ${WINDOW}`);
 
 export interface Series {

@@ -6,6 +6,9 @@ import { expect, test } from "bun:test";
 import { readFileSync, writeFileSync } from "node:fs";
 import { projectRoot } from "../../../architecture/source";
 import { readPage } from "../../../support/markdown";
+import { hasPrograms } from "../../../support/requirements";
+import { EVENT_MS_MAX } from "../../../support/timeouts";
+import { eventually } from "../../harness/deadline";
 import { Operator, section } from "./operator";
 
 const UNIT = readPage("deploy/systemd/balsa.service");
@@ -13,6 +16,12 @@ const INSTALL = section("machines.md#Install each machine");
 const CONNECT = section("machines.md#Connect").block("export");
 const EXPORTS = CONNECT.replace(/^(?!export ).*/gm, "");
 const REPLACE = section("machines.md#Replace a machine");
+const SCHEDULE = section("machines.md#Schedule backups").block("BALSA_");
+const ETCD = section("machines.md#Open the etcd port");
+const hasEtcdctl = hasPrograms({ etcdctl: "etcd-client" });
+
+/** The operator maps only ports from 8000 on to free ones. */
+const withFreeEtcdPort = (text: string) => text.replaceAll(":2379", ":8379");
 
 const unitSetting = (name: string) => new RegExp(`^${name}=(.+)$`, "m").exec(UNIT)?.[1] ?? "";
 
@@ -50,8 +59,13 @@ class Machine {
     this.operator.start(this.name, this.#confine(unitSetting("ExecStart")), this.#confine(setup));
   }
 
-  /** Installs a new machine. `edit` adapts the page's settings. */
-  async install(edit = (settings: string) => settings): Promise<void> {
+  /** Installs and starts a new machine. `edit` adapts the page's settings. */
+  async install(edit?: (settings: string) => string): Promise<void> {
+    await this.prepare(edit);
+    await this.run(INSTALL.block("systemctl enable"));
+  }
+
+  async prepare(edit = (settings: string) => settings): Promise<void> {
     const { host, name, operator } = this;
     const folders = ["root", "etc/systemd/system", "usr/local/bin", "var/lib/balsa"];
     await operator.run(`rm -rf ${this.#root}; mkdir ${this.#root}; cd ${this.#root}
@@ -59,13 +73,15 @@ class Machine {
     const copy = INSTALL.command("scp ").replaceAll("node-a", `node-${name}`);
     await operator.run(copy.replace("scp", "cp").replace("10.0.0.1:", `${this.#root}/root`));
     await this.run(INSTALL.block("useradd"));
-    const settings = INSTALL.block("BALSA_NAME=")
+    const settings = withFreeEtcdPort(
+      INSTALL.block("BALSA_NAME=") + SCHEDULE + ETCD.block("BALSA_"),
+    )
       .replace("NAME=a", `NAME=${name}`)
-      .replace("API=10.0.0.1", `API=${host}`);
+      .replace("/mnt/backups", operator.path("backups"))
+      .replaceAll(/(API|ETCD)=10.0.0.1/g, `$1=${host}`);
     const path = this.#confine("/etc/balsa/balsa.env");
     const edited = readFileSync(path, "utf8") + edit(settings);
     writeFileSync(path, this.#confine(operator.localize(edited)));
-    await this.run(INSTALL.block("systemctl enable"));
   }
 }
 
@@ -90,6 +106,12 @@ test(
       for (const machine of [a, b, c]) await machine.install();
       await operator.settled(a.endpoint, "abc");
       await operator.run(CONNECT);
+      const prometheus = section("machines.md#Add Prometheus").block("curl");
+      expect(await operator.run(EXPORTS + prometheus)).toContain("balsa_build_info");
+      if (hasEtcdctl) {
+        await operator.run(EXPORTS + withFreeEtcdPort(ETCD.block("etcdctl")));
+        expect((await operator.client(b.endpoint).get("legacy/greeting"))?.value).toBe("hello");
+      }
 
       await operator.stop("b");
       await b.install();
@@ -114,17 +136,22 @@ test(
       const lost = await operator.settled(a.endpoint, "abc");
       await operator.run(`${EXPORTS}
         balsa backup balsa.backup
-        balsa delete greeting
-        for name in a b c; do
+        balsa delete greeting`);
+      await operator.stop("b");
+      await b.prepare(withNewAddress);
+      await operator.run(`for name in a b c; do
           cp balsa.backup machine-$name/root
           echo BALSA_CLUSTER_ID=${lost.cluster_id} >> machine-$name/etc/balsa/balsa.env
         done`);
       const restore = section("machines.md#Restore a backup");
-      for (const part of ["systemctl stop", "systemctl start"]) {
+      for (const part of ["systemctl stop", "systemctl enable"]) {
         for (const machine of [a, b, moved]) await machine.run(restore.block(part));
       }
       await operator.logs("a", "restored a backup");
       await expectData(a);
+      await eventually("a backup of the new cluster", EVENT_MS_MAX, async () =>
+        expect(await operator.run(`${EXPORTS}balsa why`)).toContain("the last backup was stored"),
+      );
       await a.run(`systemctl stop balsa\n${restore.block("rm ")}systemctl start balsa`);
       await expectData(a);
     }),
