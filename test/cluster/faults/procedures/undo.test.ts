@@ -20,6 +20,8 @@ async function rollBack(operator: Operator, revision: number): Promise<void> {
   const preview = forMistake(steps.command("balsa rollback --prefix"), revision);
   await operator.run(preview);
   await operator.run(`${preview} --yes`);
+  // A repeat, as after an interruption, skips the jobs that have run since, and then exits with 1.
+  await operator.run(`${preview} --yes || test $? = 1`);
 }
 
 /** Copies the keys with the prefix `changed` from a backup of the revision before the mistake. */
