@@ -4,11 +4,13 @@
  */
 import { expect, test } from "bun:test";
 import { readFileSync, writeFileSync } from "node:fs";
+import { createClient } from "../../../../src/client/index";
 import { projectRoot } from "../../../architecture/source";
 import { readPage } from "../../../support/markdown";
 import { hasPrograms } from "../../../support/requirements";
 import { EVENT_MS_MAX } from "../../../support/timeouts";
 import { eventually } from "../../harness/deadline";
+import { Application } from "./application";
 import { Operator, section } from "./operator";
 
 const UNIT = readPage("deploy/systemd/balsa.service");
@@ -105,7 +107,12 @@ test(
       };
       for (const machine of [a, b, c]) await machine.install();
       await operator.settled(a.endpoint, "abc");
-      await operator.run(CONNECT);
+      const [token] = /^balsa_\S+$/m.exec(await operator.run(CONNECT)) ?? [];
+      const clientOf = (...machines: Machine[]) => {
+        const endpoints = machines.map(({ endpoint }) => operator.localize(endpoint));
+        return createClient({ ca: secret("ca.crt"), endpoints, token, timeoutMs: EVENT_MS_MAX });
+      };
+      await using application = await Application.start(clientOf(a, b, c));
       const prometheus = section("machines.md#Add Prometheus").block("curl");
       expect(await operator.run(EXPORTS + prometheus)).toContain("balsa_build_info");
       if (hasEtcdctl) {
@@ -124,6 +131,8 @@ test(
       await moved.install(withNewAddress);
       await expectData(moved);
       await operator.run(REPLACE.command("curl"));
+      await application.deploy(clientOf(moved, a, b));
+      await application.verify();
 
       await operator.stop("ab");
       const recovery = section("machines.md#If two machines are lost");
