@@ -32,7 +32,8 @@ export function balsaDriver(options: BalsaDriverOptions = {}): Driver<BalsaDrive
   const watches = new Set<AbortController>();
   const read = async (key: string) => (await client.get(prefix + key))?.value ?? null;
   const write = async (key: string, value: unknown, { ttl }: { ttl?: number } = {}) => {
-    const ttlMs = toTtlMs(ttl ?? defaultTtl, MS_PER_SECOND);
+    // A null TTL overrides the default, and makes the item permanent.
+    const ttlMs = toTtlMs(ttl === undefined ? defaultTtl : ttl, MS_PER_SECOND);
     const stored = value instanceof ArrayBuffer ? new Uint8Array(value) : value;
     // The client throws `invalid_request` for a raw value that it cannot store.
     await client.set(prefix + key, stored as string | Uint8Array<ArrayBuffer>, { ttlMs });

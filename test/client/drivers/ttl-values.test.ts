@@ -15,7 +15,8 @@ const MINUTES_MAX = Math.round(KEY_TTL_MS_MAX / 60_000);
 /** The expected results are TTLs in minutes. Both libraries have a default TTL of five minutes. */
 test.each([
   [["60000", " 60000\n", 60_000.5, 60_000n], 1, 1000],
-  [[undefined, null], 5, 5],
+  [[undefined], 5, 5],
+  [[null], 5, "no expiry"],
   [[0, "0", "", NaN, Infinity], "no expiry", "no expiry"],
   [[1e30, Number.MAX_VALUE], MINUTES_MAX, MINUTES_MAX],
   [[-5, "-5", -0.0001, -Infinity], "deleted", "error"],
