@@ -90,10 +90,18 @@ const isPublicMethod = (node: Node): node is ClassMethod | TSDeclareMethod =>
   !node.accessibility &&
   !docComment(node).includes("@internal");
 
-function callRows(path: string, className: string, prefix: string): Row[] {
+/** The documented methods of a class, with their overloads. */
+export function publicMethodsOf(
+  path: string,
+  className: string,
+): (ClassMethod | TSDeclareMethod)[] {
   const declaration = findDeclaration(path, className);
   if (declaration.type !== "ClassDeclaration") throw new Error(`${className} is not a class`);
-  const methods = declaration.body.body.filter(isPublicMethod);
+  return declaration.body.body.filter(isPublicMethod);
+}
+
+function callRows(path: string, className: string, prefix: string): Row[] {
+  const methods = publicMethodsOf(path, className);
   // The first overload has the comment, and the last has the most general parameters.
   return [...Map.groupBy(methods, ({ key }) => nameOf(key))].map(([name, overloads]) => {
     const [summary] = /^[^@]+?\.(?= |$)/.exec(overloads.map(docComment).join(" ")) ?? [];

@@ -1,5 +1,6 @@
 /** Authentication and account management. */
 
+import { copyOptionsOf } from "../arguments/copies";
 import { checkFields } from "../arguments/option-checks";
 import type { Calls } from "../calls/calls";
 import { traceCalls } from "../calls/tracing";
@@ -62,6 +63,21 @@ export class Accounts {
       "revokeRole",
     ] as const;
     traceCalls(Accounts.prototype, names, ({ calls }) => [calls], "accounts.");
+    copyOptionsOf(Accounts.prototype, {
+      own: 0,
+      list: 0,
+      enable: 1,
+      disable: 0,
+      add: 1,
+      grant: 2,
+      setPassword: 2,
+      remove: 1,
+      listRoles: 0,
+      setRole: 2,
+      removeRole: 1,
+      grantRole: 2,
+      revokeRole: 2,
+    });
   }
 
   /** @internal */

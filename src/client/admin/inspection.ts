@@ -1,5 +1,6 @@
 /** Diagnostics and state machine inspection. */
 
+import { copyOptionsOf } from "../arguments/copies";
 import type { CallName } from "../arguments/option-checks";
 import type { Calls } from "../calls/calls";
 import { traceCalls } from "../calls/tracing";
@@ -72,6 +73,19 @@ export class Inspection {
       "budgets",
     ] as const;
     traceCalls(Inspection.prototype, names, ({ calls }) => [calls], "inspection.");
+    copyOptionsOf(Inspection.prototype, {
+      machines: 0,
+      transitions: 0,
+      follow: 0,
+      chart: 1,
+      live: 0,
+      followLive: 0,
+      load: 0,
+      settings: 0,
+      why: 0,
+      usage: 0,
+      budgets: 0,
+    });
   }
 
   /** @internal */

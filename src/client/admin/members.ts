@@ -1,5 +1,6 @@
 /** The cluster membership API. */
 
+import { copyOptionsOf } from "../arguments/copies";
 import type { Calls } from "../calls/calls";
 import { traceCalls } from "../calls/tracing";
 import type { CallOptions } from "../http/call";
@@ -29,6 +30,7 @@ export class Members {
       ({ calls }) => [calls],
       "members.",
     );
+    copyOptionsOf(Members.prototype, { list: 0, get: 1, add: 2, promote: 1, move: 2, remove: 1 });
   }
 
   /** @internal */

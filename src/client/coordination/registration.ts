@@ -6,6 +6,7 @@
  * `keepRegistered` grants another one and sets the last value again. `end` revokes the lease.
  */
 
+import { copyOptionsOf } from "../arguments/copies";
 import type { Calls } from "../calls/calls";
 import { retryUntilAborted } from "../calls/retry-loop";
 import type { Sessions } from "../calls/sessions";
@@ -47,6 +48,10 @@ export class Registration {
   /** Aborted while the nodes refuse the key. */
   private refused = new AbortController();
   private lost: AbortSignal;
+
+  static {
+    copyOptionsOf(Registration.prototype, { begin: 1, set: 1, end: 0 });
+  }
 
   /** @internal */
   constructor(private readonly parts: RegistrationOptions) {

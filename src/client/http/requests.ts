@@ -1,5 +1,6 @@
 /** Builds HTTP requests and parses their responses. */
 
+import { messageOf } from "../../base/thrown";
 import { isObject, shape } from "../model/checks";
 import type { Staleness } from "../model/results";
 import type { Attempt, Reply } from "./call";
@@ -46,21 +47,32 @@ export function checkPathSegment(key: string): void {
     throw invalidRequestError(`the key ${key} cannot be used in a URL`);
 }
 
-/** Returns a function that sends `request` and parses the JSON response. */
-export const jsonRequest =
-  (request: ApiRequest) =>
-  async ({ endpoint, exchange, timeout }: Attempt): Promise<Reply> => {
-    const { body, headers, isUntimed, json, method = "GET", path, query } = request;
+/**
+ * Returns a function that sends `request` and parses the JSON response. It encodes `json` at once,
+ * so every attempt sends the same body. Throws `invalid_request` if that is not possible.
+ */
+export function jsonRequest(request: ApiRequest): (attempt: Attempt) => Promise<Reply> {
+  const { headers, isUntimed, json, method = "GET", path, query } = request;
+  const body = json === undefined ? request.body : encodeJson(json);
+  return async ({ endpoint, exchange, timeout }) => {
     const parameters = isUntimed ? query : { timeout, ...query };
     const response = await exchange.send(endpoint + path + formatQuery(parameters), {
       method,
       headers: { ...(json !== undefined && { "content-type": "application/json" }), ...headers },
       ...(body !== undefined && { body }),
-      ...(json !== undefined && { body: JSON.stringify(json) }),
     });
     if (!response.ok) return { data: null, error: await readErrorBody(response), response };
     return { data: await exchange.read(response), error: null, response };
   };
+}
+
+function encodeJson(json: unknown): string {
+  try {
+    return JSON.stringify(json);
+  } catch (error) {
+    throw invalidRequestError(`the request cannot be sent: ${messageOf(error)}`);
+  }
+}
 
 function formatQuery(query: ApiRequest["query"] = {}): string {
   const pairs = Object.entries(query).flatMap(([name, value]) =>
