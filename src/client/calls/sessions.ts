@@ -20,6 +20,7 @@ import { jsonRequest } from "../http/requests";
 import { BalsaError, type ClientError, isClientError } from "../model/errors";
 import { isSessionAnswer } from "../model/responses";
 import type { Calls } from "./calls";
+import { Repeats } from "./repeats";
 
 /** When a client opens and leaves sessions. */
 export interface SessionTuning {
@@ -72,12 +73,16 @@ interface Slot {
 
 export class Sessions {
   readonly tuning: SessionTuning = { ...DEFAULT_TUNING };
+  /** Recognizes the calls that repeat a write with an unknown outcome. */
+  readonly repeats: Repeats;
   /** There are several if one has too few slots for the concurrent writes. */
   private readonly sessions = new Set<Session>();
   /** Successful writes with a random key since a session was last opened. */
   private randomKeyWrites = 0;
 
-  constructor(private readonly calls: Calls) {}
+  constructor(private readonly calls: Calls) {
+    this.repeats = new Repeats(calls.runtime);
+  }
 
   /**
    * Runs a write exactly once, with the caller's idempotency key if there is one. A transaction
@@ -102,6 +107,7 @@ export class Sessions {
       session.freeSlots.push(slot);
       return data;
     } catch (error) {
+      this.repeats.recordFailure(error);
       if (!isClientError(error, "session_expired")) throw this.releaseAfterFailure(slot, error);
       this.sessions.delete(session);
       // A call reports this code only if no earlier attempt may have been applied: see
@@ -123,6 +129,7 @@ export class Sessions {
       this.countRandomKey();
       return data;
     } catch (error) {
+      this.repeats.recordFailure(error);
       // The cluster retains the key of a failed condition too.
       if (isClientError(error, "precondition_failed")) this.countRandomKey();
       throw error;

@@ -15,6 +15,7 @@ export const sessionWriter: ActionKind<WriterOptions & { readonly node: Target }
     pauseMs: random.pick([200, 500, 1000]),
     slotsMax: random.pick([1, 2, 8]),
     timeoutMs: random.pick([200, 1000, 3000]),
+    abortChance: 0.25,
   }),
   perform(run, { node, ...options }) {
     run.sessionWriters.start(run.target(node), options);

@@ -1,4 +1,5 @@
 /** Bugs in client sessions. */
+import { Repeats } from "../../../src/client/calls/repeats";
 import { RetryState } from "../../../src/client/calls/retry-state";
 import { Sessions } from "../../../src/client/calls/sessions";
 import { SessionTable } from "../../../src/store/kv/sessions";
@@ -33,6 +34,29 @@ const losingResponse = (isCramped: boolean, timeoutMs: number): Script => ({
     sessionWriters.check();
   },
 });
+
+/** A write is applied but its response is lost, and its repeat then reaches no node. */
+const repeatInOutage: Script = {
+  seedsMax: 1,
+  play({ kit, run }) {
+    const { programs, sessionWriters } = run;
+    const leader = kit.leader();
+    let isDone = false;
+    programs.start("writer", async (host) => {
+      const client = sessionWriters.client(host, leader, 2);
+      await sessionWriters.write(client, 3000);
+      host.cut(leader, ["toClient"]);
+      await sessionWriters.write(client, 200, async () => {
+        host.heal();
+        programs.listening = [];
+      });
+      isDone = true;
+    });
+    kit.until(() => isDone, 20_000);
+    programs.listening = null;
+    sessionWriters.check();
+  },
+};
 
 export const sessionMutants: readonly Mutant[] = [
   {
@@ -90,5 +114,18 @@ export const sessionMutants: readonly Mutant[] = [
       ),
     ],
     script: losingResponse(false, 200),
+  },
+  {
+    id: "repeat-reports-not-applied",
+    bug: "A repeat that reaches no node reports `not_applied`, although the write is applied.",
+    source: "ours, up to 0.12.0",
+    caughtBy: [EXACTLY_ONCE],
+    patches: (countCall) => [
+      replace<() => boolean>(Repeats.prototype, "mayBeApplied", () => () => {
+        countCall();
+        return false;
+      }),
+    ],
+    script: repeatInOutage,
   },
 ];

@@ -1,4 +1,5 @@
 /** The `queue` command, which shows job queues, adds jobs and resolves dead letters. */
+
 import type { CommandUnknownOpts } from "@commander-js/extra-typings";
 import { escapeControlsInLines } from "../../../base/control-characters";
 import {
@@ -24,6 +25,7 @@ import { readPositive, readWait } from "../arguments";
 import { type Context, printResult, type Run } from "../context";
 import { withExamples } from "../examples";
 import { EXIT, UsageError } from "../exit-codes";
+import { asPossibleRepeat } from "../failure";
 import { escapeControls, formatTtl } from "../format";
 import { type Column, renderTable } from "../table";
 import { formatValueCell } from "../values";
@@ -115,7 +117,8 @@ async function add(context: Context, name: string, value: NewValue, options: Job
   const { client, signal } = context;
   const queue = client.queue<NewValue>(name);
   const id = options.id ?? queue.store.client.calls.runtime.drawIdempotencyKey();
-  const result = await queue.add(value, { ...options, id, signal }).catch((error: unknown) => {
+  const result = await queue.add(value, { ...options, id, signal }).catch((thrown: unknown) => {
+    const error = options.id === undefined ? thrown : asPossibleRepeat(thrown);
     if (!isClientError(error) || error.facts.outcome !== "unknown") throw error;
     // This command is repeated with the job's ID, and not with an idempotency key.
     const { idempotencyKey: _, ...facts } = error.facts;

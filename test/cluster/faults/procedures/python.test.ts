@@ -52,6 +52,33 @@ print(json.dumps([during, saved, call("GET", "/v1/kv/reports/latest")["value"]])
 );
 
 pythonTest(
+  "a write stays unknown through refused repeats, and is applied once",
+  `
+plain_send, failures = send, []
+def send(*args):
+    if not failures:
+        return plain_send(*args)
+    status = failures.pop(0)
+    if status == "lost":
+        plain_send(*args).close()
+        raise ConnectionResetError()
+    raise HTTPError("", status, "", {}, None)
+def increment(key, *statuses):
+    failures[:] = statuses
+    txn = {"then": [{"increment": "n"}]}
+    try:
+        return call("POST", "/v1/txn", txn, key=key)["results"][0]["value"]
+    except OutcomeUnknown as error:
+        return error.args[0]
+    except HTTPError as error:
+        return error.code
+key = increment(None, "lost", 403)
+repeats = [increment(key, 507), increment(key, *[503] * 12)]
+print(json.dumps([repeats == [key, key], increment(key), increment(None, 403), increment(None)]))`,
+  [true, 1, 403, 2],
+);
+
+pythonTest(
   "a watch yields every change once through a failover",
   `
 changes = watch("app/", call("GET", "/v1/kv?prefix=app/")["revision"])
@@ -146,7 +173,7 @@ def call(method, path, *args, **options):
     if not path.startswith("/v1/locks/"):
         return plain_call(method, path, *args, **options)
     failed.set()
-    raise ConnectionError("no node could serve the request")
+    raise OutcomeUnknown("key")
 threading.Thread(target=work, args=("a", done.append, claim_in_turn), daemon=True).start()
 failed.wait()
 add("job")
