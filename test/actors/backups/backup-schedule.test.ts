@@ -203,6 +203,29 @@ test("a delete that hangs does not stop the others for good", async () => {
   expect(sequencesOf(state.names)).toEqual([1, 4, 5]);
 });
 
+test("deletes that time out do not delay the next backup for long", async () => {
+  const { clock, projection, runUntil, state } = scheduling();
+  state.names.push(...earlierBackups(20));
+  const timeOut = (_, reject) => clock.setTimeout(() => reject(new Error("timed out")), 20_000);
+  state.onRemove = () => new Promise(timeOut);
+  await runUntil(11_000);
+  projection.revision++;
+  await runUntil(55_000);
+  expect(state.names).toHaveLength(22);
+});
+
+test("a repeated retention does not count the files of failed uploads", async () => {
+  const { runUntil, state } = scheduling();
+  state.names.push(...earlierBackups(3));
+  state.onRemove = refusing(() => true);
+  await runUntil(11_000);
+  const good = state.names.at(-1);
+  state.names.push(...["000005", "000006"].map((sequence) => good.replace("000004", sequence)));
+  state.onRemove = null;
+  await runUntil(31_000);
+  expect(sequencesOf(state.names)).toEqual([3, 4, 5, 6]);
+});
+
 const DRILL = "balsa-drill-01-000001-19700101T000005Z-r90-i90.backup";
 
 test("an idle cluster reveals another one within a minute, with a single backup", async () => {
