@@ -86,7 +86,7 @@ async function apply(context: Context, plan: Plan): Promise<Outcome> {
     }
   } catch (error) {
     const stopped = `the rollback stopped after ${done} of ${total}`;
-    if (!isJson) terminal.printError(`balsa: ${stopped}; a new preview shows what is left`);
+    if (!isJson) terminal.printError(`balsa: ${stopped}; run it again to finish`);
     throw error;
   }
   const withConflict = (difference: Difference): Difference =>
