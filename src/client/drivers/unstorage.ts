@@ -72,8 +72,12 @@ export function balsaDriver(options: BalsaDriverOptions = {}): Driver<BalsaDrive
     clear: async (base = "") => void (await client.deletePrefix(prefix + base)),
     async watch(callback) {
       const watch = new AbortController();
-      const from = await nextRevision(client, prefix);
+      // `dispose` must also stop a watch that is still starting.
       watches.add(watch);
+      const from = await nextRevision(client, prefix).catch((error: unknown) => {
+        watches.delete(watch);
+        throw error;
+      });
       const notify: WatchCallback = async (event, key) => callback(event, key);
       forwardChanges(client, { from, prefix, signal: watch.signal }, (event, key) =>
         notify(event, key).catch(onWatchError),
@@ -116,6 +120,8 @@ async function forwardChanges(
   try {
     for await (const { events } of client.watch(watch)) {
       for (const { key, type } of events) {
+        // The callback itself may have stopped the watch.
+        if (watch.signal.aborted) return;
         callback(type === "set" ? "update" : "remove", key.slice(watch.prefix.length));
       }
     }

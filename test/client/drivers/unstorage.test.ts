@@ -83,3 +83,20 @@ test("a watch continues after its listener has thrown", async () => {
   await storage.dispose();
   expect(errors).toEqual([new Error("a"), new Error("b")]);
 });
+
+test("a watch stops within a revision, and also if it is disposed while it starts", async () => {
+  await using balsa = await startBalsa();
+  const { client } = balsa;
+  const keys: string[] = [];
+  const disposed = balsaDriver({ client });
+  const starting = disposed.watch((_, key) => keys.push(`disposed ${key}`));
+  disposed.dispose();
+  await starting;
+  const unwatch = await balsaDriver({ client }).watch((_, key) => {
+    keys.push(key);
+    unwatch();
+  });
+  await client.txn({ then: ["a", "b"].map((key) => ({ set: `unstorage/${key}`, value: 1 })) });
+  await balsa.advance(1_000);
+  expect(keys).toEqual(["a"]);
+});

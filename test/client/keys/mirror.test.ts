@@ -147,3 +147,15 @@ test("the mirror example of docs/applications/watches.md runs as documented", as
   await run(client, { log: (line: unknown) => logged.push(line) });
   expect(logged).toEqual([[{ key: "dark", value: true, previous: undefined }], true]);
 });
+
+test("a listener is not called after its removal or `close`, even within a revision", async () => {
+  const { client, mirror } = await begin();
+  const calls: string[] = [];
+  mirror.onChange(() => remove());
+  const remove = mirror.onChange(() => calls.push("removed"));
+  mirror.onChange(() => mirror.close());
+  mirror.onChange(() => calls.push("closed"));
+  await client.set("m/a", 2);
+  await balsa.advance(100);
+  expect([mirror.get("a"), calls]).toEqual([2, []]);
+});
