@@ -5,7 +5,7 @@
  * A public method never gets the caller's options, but a copy from `copyOptionsOf`. Any other
  * object is data to be sent, and is encoded at once by `storable`, `txnBody` or `jsonRequest`.
  */
-import { isRecord, OPTION_NAMES } from "./option-checks";
+import { INHERITED, isRecord, OPTION_NAMES, type WithInherited } from "./option-checks";
 
 /** The position of the last parameter, if that can be an object with options. Otherwise never. */
 type OptionsPosition<Method> = Method extends (...parameters: infer All) => unknown
@@ -38,6 +38,7 @@ export function copyOptionsOf<Target extends object>(
       if (position === 1) return method.call(this, a, copyOptions(b), c);
       return method.call(this, a, b, copyOptions(c));
     };
+    Object.defineProperty(copying, "name", { value: name });
     Object.defineProperty(prototype, name, { value: copying });
   }
 }
@@ -52,22 +53,31 @@ export function copyOptions<Options>(options: Options): Options {
   const copy: Record<string, unknown> = { ...options };
   const inheritsNothing = Object.getPrototypeOf(options) === Object.prototype;
   for (const name of inheritsNothing ? Object.getOwnPropertyNames(options) : OPTION_NAMES) {
-    if (!Object.hasOwn(copy, name)) copyHiddenOption(options, name, copy);
+    if (!Object.hasOwn(copy, name) && !copyHiddenOption(options, name, copy)) continue;
     const option = copy[name];
     if (Array.isArray(option)) copy[name] = [...option];
   }
   return copy as Options;
 }
 
-/** Copies an option that a spread omits, because it is inherited or not enumerable. */
+/** Copies an option that is inherited or not enumerable. Returns false if there is none. */
 function copyHiddenOption(
   options: Readonly<Record<string, unknown>>,
   name: string,
-  copy: Record<string, unknown>,
-): void {
-  if (!OPTION_NAMES.has(name) || !(name in options)) return;
-  const option = options[name];
+  copy: Record<string, unknown> & WithInherited,
+): boolean {
+  if (!OPTION_NAMES.has(name) || !(name in options)) return false;
+  let option: unknown;
+  try {
+    option = options[name];
+  } catch {
+    // A getter that throws must fail only the calls that use its option.
+    Object.defineProperty(copy, name, { get: () => options[name] });
+    return false;
+  }
   // A class can have other methods with the name of an option, such as `start`.
   if (typeof option !== "function" || name === "schema" || name === "onEvent") copy[name] = option;
   else if (name === "onLost") copy[name] = option.bind(options);
+  copy[INHERITED] = [...(copy[INHERITED] ?? []), name];
+  return true;
 }

@@ -218,6 +218,22 @@ test("createClient copies its options", async () => {
   expect([loan.lateReads, requests[0]]).toEqual([[], expect.stringContaining(A)]);
 });
 
+test("inherited members that a call does not support are ignored", async () => {
+  const network = new FakeNetwork();
+  class Settings {
+    get prefix() {
+      return "app/";
+    }
+    get value() {
+      throw new Error("it is not loaded");
+    }
+  }
+  const { surroundings } = network;
+  const client = createClient(Object.assign(new Settings(), { endpoints: [A], surroundings }));
+  await network.settle(client.set("k", 1));
+  expect(await network.settle(client.delete("k", new Settings()))).toMatchObject({ deleted: true });
+});
+
 test("an inherited endpoints option that is undefined does not select the local cluster", () => {
   expect(() => createClient(Object.create({ endpoints: undefined }))).toThrow("not undefined");
 });
