@@ -6,8 +6,9 @@
  *     increment again with K    no_leader         unknown, as the first call may yet be applied
  *     increment again with K    not_an_integer    not_applied, which the cluster has cached for K
  *
- * A call is a *repeat* if this client has reported its idempotency key as unknown, or is still
- * running another call with it. The same holds for the ID of a job, and both are called *names*.
+ * A call is a *repeat* if this client has reported its idempotency key as unknown, or if it
+ * overlaps with an earlier call with that key, which has not failed. The same holds for the ID of a
+ * job, and both are called *names*.
  * `RetryState` does this for the attempts within one call.
  */
 import type { IdempotentOptions } from "../arguments/options";
@@ -31,7 +32,7 @@ function isCached({ code, facts }: ClientError): boolean {
   return CACHED_CODES.has(code) || code === "lease_not_found" || code === "corrupt_alarm";
 }
 
-/** Whether a node has refused the request itself, as it does every time. */
+/** Whether a node has refused the request itself. One with higher limits may accept it. */
 const isInvalid = ({ code, facts }: ClientError): boolean =>
   (code === "invalid_request" || code === "too_large") && facts.status !== null;
 
@@ -41,11 +42,24 @@ const isInvalid = ({ code, facts }: ClientError): boolean =>
  */
 export function errorOfRepeat(error: ClientError, idempotencyKey?: string): ClientError {
   const sharesKey = idempotencyKey !== undefined;
-  const isDecided = isInvalid(error) || (sharesKey && isCached(error));
-  if (error.facts.outcome !== "not_applied" || isDecided) return error;
+  if (error.facts.outcome !== "not_applied" || (sharesKey && isCached(error))) return error;
   const facts = { ...error.facts, ...(sharesKey && { idempotencyKey }) };
-  return new BalsaError(error.code, { ...facts, outcome: "unknown" }) as ClientError;
+  // With `unknown`, a loop would repeat an invalid request forever.
+  const outcome = isInvalid(error) ? null : "unknown";
+  return new BalsaError(error.code, { ...facts, outcome }) as ClientError;
 }
+
+/** The running calls with one name. */
+interface Overlap {
+  readonly name: string;
+  /** In the order of their start. */
+  readonly calls: Set<object>;
+  /** Whether there has been more than one. */
+  isShared: boolean;
+  hasSucceeded: boolean;
+}
+
+const ABORTED_REPEAT = { outcome: null, retryable: false } as const;
 
 /** The prefixes keep the two kinds of name apart. */
 const nameOfKey = (idempotencyKey: string): string => `key ${idempotencyKey}`;
@@ -59,8 +73,7 @@ export class Repeats {
   private olderAtMs = Number.NEGATIVE_INFINITY;
   /** Until this time, a discarded name may still be repeated, so every name counts as a repeat. */
   private incompleteUntilMs = Number.NEGATIVE_INFINITY;
-  /** The number of running calls with each name. */
-  private readonly running = new Map<string, number>();
+  private readonly running = new Map<string, Overlap>();
 
   constructor(private readonly timers: Timers) {}
 
@@ -101,33 +114,65 @@ export class Repeats {
     write: () => Promise<Result>,
     idempotencyKey?: string,
   ): Promise<Result> {
-    const isRepeat = names.some((name) => this.mayBeApplied(name));
+    const wasUnknown = names.some((name) => this.isUnknown(name));
     const wasAborted = signal?.aborted === true;
-    for (const name of names) this.countRunning(name, 1);
+    const call = {};
+    const overlaps = names.map((name) => this.join(name, call));
     try {
-      return await write();
+      const result = await write();
+      for (const overlap of overlaps) {
+        overlap.hasSucceeded = true;
+        // Another call may have reported `unknown` because of this one.
+        if (overlap.isShared) this.remember(overlap.name);
+      }
+      return result;
     } catch (thrown) {
       if (!isClientError(thrown)) throw thrown;
+      // A mere overlap is not remembered, because the earlier call may yet be refused.
+      if (thrown.facts.outcome === "unknown") for (const name of names) this.remember(name);
+      const isRepeat = wasUnknown || overlaps.some((overlap) => this.mayBeApplied(overlap, call));
       const error = isRepeat ? errorOfRepeat(thrown, idempotencyKey) : thrown;
       if (error.facts.outcome !== "unknown") throw error;
-      for (const name of names) this.remember(name);
-      if (!wasAborted) throw error;
       // With `unknown`, a loop that repeats the write with its aborted signal would never end.
-      throw new BalsaError(error.code, { ...error.facts, outcome: null, retryable: false });
+      if (wasAborted) throw new BalsaError(error.code, { ...error.facts, ...ABORTED_REPEAT });
+      // A refusal within the client takes no I/O, so such a loop would block every timer.
+      if (error.code === "invalid_value" || error.code === "invalid_request")
+        await this.yieldTurn();
+      throw error;
     } finally {
-      for (const name of names) this.countRunning(name, -1);
+      for (const { calls, name } of overlaps) {
+        if (calls.delete(call) && calls.size === 0) this.running.delete(name);
+      }
     }
   }
 
-  private mayBeApplied(name: string): boolean {
-    const isKnown = this.running.has(name) || this.newer.has(name) || this.older.has(name);
-    return isKnown || this.timers.nowMs() < this.incompleteUntilMs;
+  private isUnknown(name: string): boolean {
+    return (
+      this.newer.has(name) || this.older.has(name) || this.timers.nowMs() < this.incompleteUntilMs
+    );
   }
 
-  private countRunning(name: string, change: 1 | -1): void {
-    const count = (this.running.get(name) ?? 0) + change;
-    if (count === 0) this.running.delete(name);
-    else this.running.set(name, count);
+  /** Whether another call may have applied the write, or started earlier and still may. */
+  private mayBeApplied({ calls, hasSucceeded, name }: Overlap, call: object): boolean {
+    const [first] = calls;
+    return hasSucceeded || first !== call || this.isUnknown(name);
+  }
+
+  private join(name: string, call: object): Overlap {
+    const overlap = this.running.get(name) ?? {
+      name,
+      calls: new Set(),
+      isShared: false,
+      hasSucceeded: false,
+    };
+    this.running.set(name, overlap);
+    overlap.calls.add(call);
+    overlap.isShared ||= overlap.calls.size > 1;
+    return overlap;
+  }
+
+  private yieldTurn(): Promise<void> {
+    return new Promise((resolve) => this.timers.after(0, resolve));
   }
 
   private remember(name: string): void {

@@ -100,20 +100,36 @@ test.each([
   expect((await repeatedSet(refusal(status, code))).outcome).toBe("unknown");
 });
 
+test.each(["leaseNotFound", "notAnInteger", "integerOverflow", "noSpaceAlarm", "corruptAlarm"])(
+  "the cached refusal %s decides a repeat",
+  async (reason) => {
+    const { code, facts } = rejectionError({ kind: "refused", reason });
+    expect(await repeatedSet(refusal(409, code, facts))).toMatchObject({
+      code,
+      outcome: "not_applied",
+    });
+  },
+);
+
 test.each([
-  "leaseNotFound",
-  "leaseIsFull",
-  "keyWrittenTwice",
-  "notAnInteger",
-  "integerOverflow",
-  "noSpaceAlarm",
-  "corruptAlarm",
-])("the cached refusal %s decides a repeat", async (reason) => {
-  const { code, facts } = rejectionError({ kind: "refused", reason });
-  expect(await repeatedSet(refusal(409, code, facts))).toMatchObject({
-    code,
-    outcome: "not_applied",
-  });
+  [413, "too_large"],
+  [400, "invalid_request"],
+])("%p %s ends the repeats, but another node may have applied the write", async (status, code) => {
+  expect((await repeatedSet(refusal(status, code))).outcome).toBe(null);
+});
+
+test("overlapping calls that are all refused end as not applied", async () => {
+  const { client, network } = world();
+  network.script(A, refusal(401, "unauthenticated"));
+  const loop = async () => {
+    let outcome = "unknown";
+    for (let rounds = 0; outcome === "unknown" && rounds < 9; rounds++) {
+      ({ outcome } = await client.set("k", 1, { idempotencyKey: "mine" }).catch((e) => e.facts));
+    }
+    return outcome;
+  };
+  const outcomes = await network.settle(Promise.all([loop(), loop(), loop()]));
+  expect(outcomes).toEqual(Array(3).fill("not_applied"));
 });
 
 test("a failed condition decides a repeat", async () => {
@@ -127,7 +143,7 @@ test("a failed condition decides a repeat", async () => {
 });
 
 test("a repeat that its schema refuses stays unknown", async () => {
-  const { client, fail } = world();
+  const { client, fail, network } = world();
   let result = { value: 1 };
   const keys = client.namespace("n/", { schema: { "~standard": { validate: () => result } } });
   const { idempotencyKey } = await fail("answer lost", () => keys.set("k", 1));
@@ -136,6 +152,11 @@ test("a repeat that its schema refuses stays unknown", async () => {
     code: "invalid_value",
     outcome: "unknown",
   });
+  let hasTimerFired = false;
+  network.passes(0).then(() => (hasTimerFired = true));
+  expect(
+    await network.settle(keys.set("k", 1, { idempotencyKey }).catch(() => hasTimerFired)),
+  ).toBe(true);
 });
 
 test("repeats that share batches and wait for each other stay unknown", async () => {
