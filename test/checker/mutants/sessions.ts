@@ -121,7 +121,7 @@ export const sessionMutants: readonly Mutant[] = [
     source: "ours, up to 0.12.0",
     caughtBy: [EXACTLY_ONCE],
     patches: (countCall) => [
-      replace<() => boolean>(Repeats.prototype, "mayBeApplied", () => () => {
+      replace<() => boolean>(Repeats.prototype, "isUnknown", () => () => {
         countCall();
         return false;
       }),
