@@ -121,6 +121,11 @@ const fullHistoryRows = (columns: Columns, remark = ""): readonly Row[] => [
   ...rows(["a full history"], ["residentMiB", "peakMiB"], columns, remark),
   ...rows(["a full history, restart after a kill"], ["failoverMs"], columns, remark),
 ];
+const documentRows = (columns: Columns, remark = ""): readonly Row[] => [
+  ...rows(["4 KiB, a full history, sets"], SERVER, columns, remark),
+  ...rows(["4 KiB, a full history"], ["residentMiB", "peakMiB"], columns, remark),
+  ...rows(["4 KiB, a full history, restart after a kill"], ["failoverMs"], columns, remark),
+];
 const LOCKS = ["free, 1 caller", "free, 16 callers", "contended, 2 callers"];
 const LOCK_LOADS = [
   ...[...LOCKS, "contended, 16 callers", "contended, 64 callers"].map(
@@ -200,6 +205,12 @@ export const TABLES: readonly Table[] = [
     title: "Sustained writes on one node",
     rows: fullHistoryRows(ON_ETCD),
     headlines: ["a full history, sets: per second"],
+  },
+  {
+    id: "documents",
+    title: "Sustained writes of 4 KiB that compress well",
+    rows: documentRows(ON_ETCD),
+    headlines: [],
   },
   {
     id: "fleet",
@@ -327,6 +338,8 @@ export const REVISION_ROWS = [
   ...noReplayRows(CONTROL, ", control"),
   ...fullHistoryRows(AGAINST_BASE),
   ...fullHistoryRows(CONTROL, ", control"),
+  ...documentRows(AGAINST_BASE),
+  ...documentRows(CONTROL, ", control"),
 ];
 
 export const headlineRows = ({ headlines, rows }: Table): readonly Row[] =>

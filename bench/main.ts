@@ -24,7 +24,7 @@ import { measureCalls, measureCallsAgainst } from "./scenarios/calls";
 import { measureCloud } from "./scenarios/cloud";
 import { measureFailover } from "./scenarios/failover";
 import { measureFleet } from "./scenarios/fleet";
-import { measureFullHistory } from "./scenarios/full-history";
+import { measureDocuments, measureFullHistory } from "./scenarios/full-history";
 import { measureKubernetes } from "./scenarios/kubernetes";
 import { measureLocks } from "./scenarios/locks";
 import { measureMemory } from "./scenarios/memory";
@@ -63,6 +63,7 @@ const SCENARIOS: Record<ScenarioName, Scenario> = {
   quiet: comparing(measureQuiet),
   million: comparing(measureMillionKeys),
   history: comparing(measureFullHistory),
+  documents: comparing(measureDocuments),
   fleet: {
     measure: (lab, contenders) => measureFleet(lab, contenders, flags.instances),
     needs: ["etcd"],

@@ -11,6 +11,7 @@ export const SCENARIO_NAMES = [
   "quiet",
   "million",
   "history",
+  "documents",
   "fleet",
 ] as const;
 export type ScenarioName = (typeof SCENARIO_NAMES)[number];

@@ -2,13 +2,15 @@
 import { quantile } from "../statistics";
 import { type LoadReport, startStopwatch } from "./protocol";
 import type { Store } from "./stores";
-import { nextValue } from "./values";
+import { nextDocument, nextValue } from "./values";
 
 export interface Calls {
   readonly call: "set" | "get";
   /** Calls cycle through this many keys. */
   readonly keys: number;
   readonly valueBytes: number;
+  /** Whether the values compress well. By default, they are random. */
+  readonly isCompressible?: boolean;
 }
 
 /** A closed loop: each caller makes its next call when the previous one has returned. */
@@ -80,11 +82,12 @@ export class Callers {
     return { operations: timesMs.length - errors, errors, metrics };
   }
 
-  async #call({ call, keys, valueBytes }: Calls): Promise<void> {
+  async #call({ call, isCompressible, keys, valueBytes }: Calls): Promise<void> {
     this.#position = (this.#position + KEY_STRIDE) % keys;
     const key = `bench/${valueBytes}/${this.#position}`;
+    const next = isCompressible ? nextDocument : nextValue;
     try {
-      if (call === "set") await this.store.set(key, nextValue(valueBytes));
+      if (call === "set") await this.store.set(key, next(valueBytes));
       else if ((await this.store.get(key)) === null) throw new Error(`${key} does not exist`);
     } catch (error) {
       if (++this.#errors === 1) console.error(error);

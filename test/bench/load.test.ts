@@ -34,6 +34,15 @@ test("values compress by no more than a quarter", () => {
   expect(Bun.zstdCompressSync(text).length).toBeGreaterThan(0.74 * text.length);
 });
 
+test("compressible values differ, have the full size, and compress to about a fifth", async () => {
+  const map = new Map<string, string>();
+  const load = { ...SETS, valueBytes: 4_096, isCompressible: true, callers: 64, count: 1_000 };
+  await new Callers(storeOn(map)).runClosed(load);
+  const text = [...new Set(map.values())].join("");
+  expect(text).toHaveLength(4_096_000);
+  expect(Bun.zstdCompressSync(text).length / text.length).toBeWithin(0.15, 0.25);
+});
+
 test("batching by hand sends one transaction per turn, and returns each result", async () => {
   const sizes: number[] = [];
   const txn = async ({ success = [] }: ITxnRequest) => {
