@@ -137,6 +137,13 @@ const lockRows = (columns: Columns, remark = ""): readonly Row[] => [
   ...rows(["one machine, free, 1 caller", "sites, free, 1 caller"], ["p50Ms"], columns, remark),
   ...rows(LOCK_LOADS, ["perSecond"], columns, remark),
 ];
+const sameClientLockRows = (columns: Columns, remark = ""): readonly Row[] => {
+  const [single, concurrent] = ["one machine, free, 1 caller", "one machine, free, 16 callers"];
+  return [
+    ...rows([single], ["p50Ms"], columns, `, same client${remark}`),
+    ...rows([single, concurrent], ["perSecond"], columns, `, same client${remark}`),
+  ];
+};
 
 export const TABLES: readonly Table[] = [
   {
@@ -287,6 +294,16 @@ export const TABLES: readonly Table[] = [
     headlines: ["sites, free, 1 caller: p50", "one machine, contended, 16 callers: per second"],
   },
   {
+    id: "same-client-locks",
+    title: "Free locks: etcd's API and the same client on both",
+    rows: sameClientLockRows({
+      Balsa: "etcd's API on balsa",
+      native: "etcd's API on native",
+      etcd: "etcd",
+    }),
+    headlines: [],
+  },
+  {
     id: "queue",
     title: "Job queue: one node, and BullMQ on Redis",
     rows: rows(WORKERS, ["perSecond"], ON_REDIS, ", jobs"),
@@ -330,6 +347,11 @@ export const REVISION_ROWS = [
   ...rows(WORKERS, SERVER, CONTROL, ", jobs, control"),
   ...lockRows(AGAINST_BASE),
   ...lockRows(CONTROL, ", control"),
+  ...sameClientLockRows({ Balsa: "etcd's API on balsa", base: "etcd's API on base" }),
+  ...sameClientLockRows(
+    { Balsa: "etcd's API on control", base: "etcd's API on base" },
+    ", control",
+  ),
   ...quietRows(AGAINST_BASE),
   ...quietRows(CONTROL, ", control"),
   ...millionKeysRows(AGAINST_BASE),

@@ -26,7 +26,7 @@ import { measureFailover } from "./scenarios/failover";
 import { measureFleet } from "./scenarios/fleet";
 import { measureDocuments, measureFullHistory } from "./scenarios/full-history";
 import { measureKubernetes } from "./scenarios/kubernetes";
-import { measureLocks } from "./scenarios/locks";
+import { measureDistantLocks, measureLocks } from "./scenarios/locks";
 import { measureMemory } from "./scenarios/memory";
 import { measureMillionKeys } from "./scenarios/million-keys";
 import { measureQueue, measureQueueAgainst } from "./scenarios/queue";
@@ -59,6 +59,7 @@ const SCENARIOS: Record<ScenarioName, Scenario> = {
   failover: { measure: measureFailover, needs: ["etcd"] },
   cloud: { measure: measureCloud, needs: ["etcd", "gcc"] },
   locks: comparing(measureLocks),
+  "distant-locks": comparing(measureDistantLocks),
   queue: { measure: measureQueue, against: measureQueueAgainst, needs: ["node", "redis-server"] },
   quiet: comparing(measureQuiet),
   million: comparing(measureMillionKeys),

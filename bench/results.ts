@@ -7,6 +7,7 @@ export const SCENARIO_NAMES = [
   "failover",
   "cloud",
   "locks",
+  "distant-locks",
   "queue",
   "quiet",
   "million",
@@ -27,6 +28,7 @@ export type SystemName =
   | ContenderName
   | "redis"
   | `etcd3 on ${ContenderName}`
+  | `etcd's API on ${ContenderName}`
   | `gathered on ${ContenderName}`
   | "etcd at its leader";
 

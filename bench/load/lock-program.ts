@@ -9,7 +9,9 @@ export interface LockLoad {
   readonly callers: number;
   /** Whether all callers request the same lock. */
   readonly isContended: boolean;
-  readonly seconds: number;
+  /** The load stops at whichever of these limits it reaches first. */
+  readonly seconds?: number;
+  readonly count?: number;
 }
 
 type Lock = (name: string, work: () => void) => Promise<void>;
@@ -60,13 +62,16 @@ async function connectCaller(index: number): Promise<Lock> {
   return (name, work) => client.lock(name, work);
 }
 
-async function run({ callers, isContended, seconds }: LockLoad): Promise<LoadReport> {
+async function run(load: LockLoad): Promise<LoadReport> {
+  const { callers, count = Infinity, isContended, seconds = Infinity } = load;
   while (locks.length < callers) locks.push(await connectCaller(locks.length));
   const [stop, deadlineMs] = [startStopwatch(), performance.now() + seconds * 1_000];
   const waitsMs: number[] = [];
+  let started = 0;
   const runCaller = async (lock: Lock, index: number): Promise<void> => {
     const name = isContended ? "contended" : `free-${index}`;
-    while (performance.now() < deadlineMs) {
+    while (started < count && performance.now() < deadlineMs) {
+      started++;
       const startMs = performance.now();
       await lock(name, () => void waitsMs.push(performance.now() - startMs));
     }

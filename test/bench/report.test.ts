@@ -22,7 +22,11 @@ test("the published results fill every cell of the tables that they include", ()
   for (const table of TABLES) expect(headlineRows(table)).toHaveLength(table.headlines.length);
   // A table that is newer than the published run says so on the page.
   const included = TABLES.filter(({ rows }) =>
-    rows.some((row) => published.samples.some(({ load }) => load === row.load)),
+    rows.some((row) =>
+      published.samples.some(
+        ({ load, system }) => load === row.load && system === row.columns.Balsa,
+      ),
+    ),
   );
   const cells = [...included.flatMap(({ rows }) => rows), ...SUMMARY_ROWS].flatMap(
     ({ columns, load, metric }) =>
