@@ -5,11 +5,16 @@
  */
 import { type Holder, mayDisplace } from "../../model/shares";
 
+/** It is emptied when its item is deleted, because an item can keep a large request in memory. */
+interface Slot<Item> {
+  item: Item | undefined;
+}
+
 /** The items of one caller. */
 interface Line<Item> {
-  readonly items: Set<Item>;
-  /** A stack for finding the newest item, which a Set cannot do. Deleted items may remain in it. */
-  recent: Item[];
+  readonly items: Map<Item, Slot<Item>>;
+  /** A stack for finding the newest item, which a Map cannot do. Empty slots may remain in it. */
+  recent: Slot<Item>[];
 }
 
 export class FairQueue<Item extends { readonly holder: Holder }> {
@@ -20,18 +25,22 @@ export class FairQueue<Item extends { readonly holder: Holder }> {
   #longest: Line<Item> | null = null;
 
   add(item: Item): void {
-    const line = this.#lines.get(item.holder) ?? { items: new Set(), recent: [] };
+    const line: Line<Item> = this.#lines.get(item.holder) ?? { items: new Map(), recent: [] };
     this.#lines.set(item.holder, line);
-    if (line.recent.length > 2 * line.items.size) line.recent = [...line.items];
-    line.items.add(item);
-    line.recent.push(item);
+    if (line.recent.length > 2 * line.items.size) line.recent = [...line.items.values()];
+    const slot = { item };
+    line.items.set(item, slot);
+    line.recent.push(slot);
     this.size++;
     this.#updateLongest(line);
   }
 
   delete(item: Item): void {
     const line = this.#lines.get(item.holder);
-    if (!line?.items.delete(item)) return;
+    const slot = line?.items.get(item);
+    if (line === undefined || slot === undefined) return;
+    slot.item = undefined;
+    line.items.delete(item);
     this.size--;
     if (line.items.size === 0) this.#lines.delete(item.holder);
   }
@@ -41,13 +50,13 @@ export class FairQueue<Item extends { readonly holder: Holder }> {
   }
 
   headOf(holder: Holder): Item | undefined {
-    return this.#lines.get(holder)?.items.values().next().value;
+    return this.#lines.get(holder)?.items.keys().next().value;
   }
 
   /** Yields the oldest item of each caller, in the order of their turns. */
   *heads(): Generator<Item> {
     for (const { items } of this.#lines.values()) {
-      const [head] = items;
+      const [head] = items.keys();
       if (head !== undefined) yield head;
     }
   }
@@ -67,12 +76,12 @@ export class FairQueue<Item extends { readonly holder: Holder }> {
     const line = this.#longest;
     if (line === null || !mayDisplace(held, 1, line.items.size)) return undefined;
     let newest = line.recent.pop();
-    while (newest !== undefined && !line.items.has(newest)) newest = line.recent.pop();
-    return newest;
+    while (newest !== undefined && newest.item === undefined) newest = line.recent.pop();
+    return newest?.item;
   }
 
   toArray(): Item[] {
-    return [...this.#lines.values()].flatMap(({ items }) => [...items]);
+    return [...this.#lines.values()].flatMap(({ items }) => [...items.keys()]);
   }
 
   #updateLongest(line: Line<Item>): void {
