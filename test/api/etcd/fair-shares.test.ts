@@ -1,5 +1,5 @@
 /** The etcd port uses the same budgets as the REST API. Here, each connection is a caller. */
-import { expect, test } from "bun:test";
+import { expect, spyOn, test } from "bun:test";
 import { gzipSync } from "node:zlib";
 import { STALL_MS } from "../../../src/actors/requests/budget";
 import { Gateway } from "../../../src/api/etcd/gateway";
@@ -204,4 +204,29 @@ test("a busy node neither resets a range that awaits its turn, nor refuses the n
   expect(await statusOf(client, 1)).toBe(STATUS.OK);
   thaw();
   expect(await statusOf(client, 3)).toBe(STATUS.OK);
+});
+
+test("a large revision counts as a finite buffer, unless its client reads", async () => {
+  const { connect, holders, node, call } = shared({ watchMessageChanges: 2 });
+  await node.put([..."abcdefgh"].map((name) => [`k${name}`, "v".repeat(100_000)]));
+  const span = { key, range_end: Buffer.from("l") };
+  const create = framed(encode("WatchRequest", { create_request: { ...span, prev_kv: true } }));
+  const [stalled, reading] = [connect("stalled"), connect("reading")];
+  for (const client of [stalled, reading]) {
+    client.open(1, "Watch/Watch");
+    client.send(FRAME.DATA, 0, 1, create);
+  }
+  for (const id of [0, 1]) reading.send(FRAME.WINDOW_UPDATE, 0, id, uint32(2 ** 24));
+  await until(() => node.watchCount === 2);
+  // Both responses wait for their next turn, as behind those of thousands of other streams.
+  using turns = spyOn(Turns.prototype, "next").mockReturnValue(new Promise(() => {}));
+  await call("/etcdserverpb.KV/DeleteRange", span);
+  await until(() => turns.mock.calls.length === 2);
+  await until(() => {
+    node.run(1_000);
+    return holders("watch_buffers").length > 0;
+  });
+  node.run(1_000);
+  const { used } = node.handle.status.budgets().find(({ name }) => name === "watch_buffers");
+  expect([holders("watch_buffers"), Number.isFinite(used)]).toEqual([["stalled"], true]);
 });
