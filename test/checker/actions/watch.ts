@@ -12,6 +12,7 @@ interface Params {
   readonly wantsPrevious: boolean;
   readonly room: number;
   readonly restMs: number;
+  readonly abortChance?: number;
 }
 
 /** Never reached. Units: messages. */
@@ -35,6 +36,7 @@ export const watch: ActionKind<Params> = {
       wantsPrevious: random.chance(0.5),
       room: isSlow ? random.whole(1, 5) : LARGE_BUFFER,
       restMs: random.pick([1, 50, 1000, 4000]),
+      abortChance: random.fork("aborts").pick([0, 0.02, 0.2]),
     };
   },
   perform(run, { names, node, part, ...options }) {

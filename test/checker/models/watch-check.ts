@@ -17,16 +17,18 @@ export class WatchCheck {
   part: string[] | null = null;
   readonly #run: Run;
   readonly #watched: Watched;
-  readonly #name: string;
 
-  constructor(run: Run, watched: Watched, name: string) {
+  constructor(
+    run: Run,
+    watched: Watched,
+    readonly name: string,
+  ) {
     this.#run = run;
     this.#watched = watched;
-    this.#name = name;
     this.next = watched.from;
   }
 
-  /** A watch of the present starts at `first`. `floor` was committed when it was requested. */
+  /** A watch of the present starts at `first`. That must be after the committed `floor`. */
   onStarted(first: number, floor: number): void {
     if (this.next !== null) return;
     this.next = first;
@@ -70,7 +72,7 @@ export class WatchCheck {
   }
 
   violate(detail: string): never {
-    return this.#run.cluster.violate(WATCHES, `${this.#name} ${detail}`);
+    return this.#run.cluster.violate(WATCHES, `${this.name} ${detail}`);
   }
 
   /** No watched key has changed between the last delivered revision and `at`. */

@@ -1,6 +1,11 @@
 /** Bugs of watches: what etcd's own tests look for, and what its clients rely on. */
+import { LocalStatus } from "../../../src/actors/status/local-status";
 import { HistoryIndex } from "../../../src/actors/watches/history-index";
 import type { Watches } from "../../../src/actors/watches/watches";
+import { WatchedKeys } from "../../../src/api/etcd/watched-keys";
+import type { Calls } from "../../../src/client/calls/calls";
+import { watch as readWatch, type WatchOptions } from "../../../src/client/keys/watch";
+import { Namespace } from "../../../src/client/namespace";
 import { Subscription } from "../../../src/client/subscriptions/subscription";
 import { RequestError } from "../../../src/model/errors";
 import { textToKey } from "../../../src/model/key";
@@ -11,6 +16,7 @@ import type { SimulatedNode } from "../../../src/simulation/node/node";
 import type { ChangeReader } from "../../../src/store/kv/change-reader";
 import { inspect } from "../../support/inspect";
 import { WATCHES } from "../check-names";
+import { bootReplaying } from "../environment/slow-apply";
 import { WatchCheck } from "../models/watch-check";
 import { shareStreams } from "../workloads/shared-streams";
 import { watchByRest } from "../workloads/watch-programs";
@@ -329,5 +335,82 @@ export const watchMutants: readonly Mutant[] = [
       ),
     ],
     script: movingWatch,
+  },
+  {
+    id: "watch-outlasts-abort",
+    bug: "After its signal is aborted, a watch still yields the revisions that it has received.",
+    source: "ours: a former leader kept working beside its successor",
+    caughtBy,
+    patches: (countCall) => [
+      replace<(options: WatchOptions) => unknown>(
+        Namespace.prototype,
+        "watch",
+        (original) =>
+          function (this: { readonly calls: Calls }, options) {
+            if (options.signal === undefined || options.initial)
+              return original.call(this, options);
+            countCall();
+            return readWatch(this.calls.fork(), options);
+          },
+      ),
+    ],
+    script: {
+      seedsMax: 5,
+      play(stage) {
+        for (const text of ["1", "2", "3", "4"]) transact(stage, [put(text)]);
+        watch(stage, { via: "rest", from: revision(1), abortChance: 1 });
+        stage.kit.run(2000);
+      },
+    },
+  },
+  {
+    id: "present-watch-gets-replay",
+    bug: "A watch of the present starts at the old revision of a node that replays its log.",
+    source: "ours: etcd serves nothing until it has caught up",
+    caughtBy,
+    patches: (countCall) => [
+      replace<() => boolean>(LocalStatus.prototype, "isStarting", () => () => {
+        countCall();
+        return false;
+      }),
+    ],
+    script: playing((stage) => {
+      const { kit, run } = stage;
+      for (const text of ["1", "2", "3", "4"]) transact(stage, [put(text)]);
+      const [node = kit.leader()] = kit.others(kit.leader());
+      run.cluster.act(() => node.kill());
+      bootReplaying(run.cluster, node);
+      run.cluster.act(() => run.watchers.add(node, { ...everything, via: "etcd" }));
+      kit.run(2000);
+    }),
+  },
+  {
+    id: "fragments-interleave",
+    bug: "Each fragment is sent when it is ready, so other responses of the stream come between.",
+    source: "ours: Go's client discards what comes between two fragments",
+    caughtBy,
+    patches: (countCall) => [
+      replace<WatchedKeys["toResponses"]>(
+        WatchedKeys.prototype,
+        "toResponses",
+        (original) =>
+          function (this: WatchedKeys, message) {
+            if (!this.request.fragment || !message.more) return original.call(this, message);
+            countCall();
+            const responses = original.call(this, { ...message, more: false });
+            this.next = message.revision;
+            return responses.map((response) => ({ ...response, fragment: true }));
+          },
+      ),
+    ],
+    script: {
+      setup: { isCramped: true },
+      seedsMax: 5,
+      play(stage) {
+        for (let count = 0; count < 4; count++) watch(stage, { via: "etcd" });
+        const puts = [..."abcdefg"].map((key) => put("text", textToKey(key)));
+        transact(stage, puts);
+      },
+    },
   },
 ];

@@ -16,8 +16,9 @@ import { installs } from "../marks";
 import { changeText } from "../models/txn-model";
 import { WatchCheck, type Watched } from "../models/watch-check";
 import type { Run } from "../run";
+import { watchByEtcd } from "./etcd-watchers";
 import { maybeShareStreams } from "./shared-streams";
-import { mirrorByRest, watchByEtcd, watchByRest } from "./watch-programs";
+import { mirrorByRest, watchByRest } from "./watch-programs";
 
 export interface WatcherOptions extends Watched {
   /** `mirror` is the REST client with `initial`. The default is `node`. */
@@ -25,6 +26,8 @@ export interface WatcherOptions extends Watched {
   /** Number of messages that the client reads before it pauses for `restMs`. */
   readonly room: number;
   readonly restMs: number;
+  /** See `Watching`. */
+  readonly abortChance?: number;
 }
 
 /** Timeout for starting a watch. */
@@ -57,12 +60,17 @@ export class Watchers {
   readonly #run: Run;
   readonly #watchers: Watcher[] = [];
   readonly #checks: { readonly check: WatchCheck; readonly process?: SimulatedProcess }[] = [];
+  /** The highest index that each node has applied, in any of its processes. */
+  readonly #highestIndexes = new Map<SimulatedNode, number>();
 
   constructor(run: Run) {
     this.#run = run;
   }
 
   readonly observer: ClusterObserver = {
+    onApplied: (node, { index }) => {
+      this.#highestIndexes.set(node, Math.max(index, this.#highestIndexes.get(node) ?? 0));
+    },
     onEnded: (node) => {
       for (const watcher of this.#watchers) watcher.onEnded(node);
     },
@@ -71,6 +79,12 @@ export class Watchers {
       for (const watcher of this.#watchers) watcher.onReplaced(node);
     },
   };
+
+  /** The highest revision that the node has applied, even if it has restarted since. */
+  highestRevisionOf(node: SimulatedNode): number {
+    const index = this.#highestIndexes.get(node);
+    return index === undefined ? 0 : (this.#run.order.model.expected(index)?.revision ?? 0);
+  }
 
   add(node: SimulatedNode, options: WatcherOptions): void {
     const run = this.#run;
