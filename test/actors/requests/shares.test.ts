@@ -29,6 +29,18 @@ describe("fitsShare", () => {
 });
 
 describe("a budget", () => {
+  test.each([Infinity, -Infinity, NaN])("refuses the amount %p, and stays intact", (amount) => {
+    const budget = new Budget("watch_buffers", 20, new FakeClock());
+    const abort = mock();
+    const hold = budget.take("a", 5, abort);
+    for (const method of ["claim", "take", "force"]) {
+      expect(() => budget[method]("b", amount, abort)).toThrow("finite");
+    }
+    expect(() => budget.resize(hold, amount)).toThrow("finite");
+    expect(budget.usage()).toMatchObject({ used: 5, holders: [{ holder: "a", amount: 5 }] });
+    expect(abort).not.toHaveBeenCalled();
+  });
+
   test("stays within its capacity, and refuses only a caller that has nearly the most", () => {
     const { random } = seededRandom();
     const budget = new Budget("watches", 20, new FakeClock());

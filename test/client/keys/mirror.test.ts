@@ -159,3 +159,21 @@ test("a listener is not called after its removal or `close`, even within a revis
   await balsa.advance(100);
   expect([mirror.get("a"), calls]).toEqual([2, []]);
 });
+
+test("a mirror on a cut-off node ages although other watches keep moving it", async () => {
+  balsa = await startBalsa({ nodes: 3 });
+  const { client } = balsa;
+  // The first stream has a connection of its own, and the later ones share.
+  await client.mirror("other/");
+  const mirror = await client.mirror("m/");
+  for (const id of [1, 2, 3]) balsa.isolate(id);
+  await balsa.advance(3_000);
+  for (let count = 0; count < 40; count++) {
+    client
+      .watch({ key: "news", from: mirror.revision + 1 })
+      .next()
+      .catch(() => {});
+    await balsa.advance(500);
+  }
+  expect(mirror.ageMs).toBeGreaterThan(20_000);
+});
