@@ -120,7 +120,7 @@ export class S3Client {
       // The completion of an upload can fail after its status of 200 was sent.
       if (!xml.includes(`<${root}`)) throw this.#toError(request, response, xml);
       // A proxy can end a response early without an error of HTTP.
-      if (new RegExp(`</${root}\\w*\\s*>|<${root}[^>]*/>`).test(xml)) return xml;
+      if (hasEndOf(root, xml)) return xml;
       const { key, method } = request;
       const detail = `${method} ${this.#bucketUrl}/${key}: the response is cut off`;
       throw new S3Error("IncompleteBody", detail, true);
@@ -204,6 +204,13 @@ async function withRetries<Result>(attempt: () => Promise<Result>): Promise<Resu
     }
   }
   return attempt();
+}
+
+/** Whether an element whose name starts with `root` is closed, or is empty. */
+function hasEndOf(root: string, xml: string): boolean {
+  const closing = xml.lastIndexOf(`</${root}`);
+  if (closing >= 0) return xml.includes(">", closing);
+  return /^[^>]*\/>/.test(xml.slice(xml.indexOf(`<${root}`)));
 }
 
 /** One request and its response. Each step has a timeout, so a slow transfer may take any time. */
