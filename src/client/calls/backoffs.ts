@@ -1,6 +1,6 @@
 /**
- * The pauses between the rounds of retries. Calls that can share a batch also share a pause,
- * because a jitter of their own would turn one failed batch into a request for each call.
+ * The pauses between the rounds of retries. Calls that can share a batch or a stream also share a
+ * pause, because a jitter of their own would turn one failed request into one for each call.
  */
 import { afterRunning } from "../http/attempts";
 import type { Deadline } from "../http/call";

@@ -47,5 +47,6 @@ export async function* leaders(
     path: `${path}?timeout=${timeout}`,
     topic: { from: null, isLock: false, avoidsUrl: !isSafeInUrl(name), members: topicJson },
   });
-  yield* readWithReconnect(calls, { ...options, onLost: handleDisconnect }, { read, buildRequest });
+  const reader = { buildRequest, hasTopic: true, read };
+  yield* readWithReconnect(calls, { ...options, onLost: handleDisconnect }, reader);
 }

@@ -47,6 +47,7 @@ export async function* watch(
 ): AsyncGenerator<WatchedRevision, void, undefined> {
   const cursor: WatchCursor = { clusterId, next: options.from ?? null };
   yield* readWithReconnect(calls, options, {
+    hasTopic: true,
     isBoundToCluster: true,
     read: (stream) => readRevisions(calls, stream, cursor, options.progress === true),
     buildRequest: ({ timeout }) => ({

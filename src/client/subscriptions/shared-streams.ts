@@ -12,6 +12,8 @@
  *     D                     A            [B C] [D]
  *     E                     A            [B C] [D E]
  *
+ * Watches that break together reopen together, on one shared connection; see `Reopenings`.
+ *
  * Nodes keep no state between requests, so this works through any load balancer.
  */
 

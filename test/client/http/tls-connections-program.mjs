@@ -97,6 +97,17 @@ const checks = {
     for (let ms = 0; ms < 30_000 && !socket.readableEnded; ms += 100) await sleep(100);
     return { isKeptBefore, isKeptAfter: !socket.readableEnded };
   },
+  /** A health check would take the connection that the shared stream waits for. */
+  async probesDuringHandshake() {
+    const { client } = await behindRelays(1, () => STUCK_MS, { tryTimeoutMs: 500 });
+    // After this, a client on Bun avoids `fetch` too.
+    await client.get("none", { timeoutMs: 500 }).catch(drop);
+    let probes = 0;
+    client.shared.calls.senders.attempts.probe = async () => void probes++;
+    const watch = () => client.watch({ key: "none", timeoutMs: 2_000 }).next();
+    await Promise.allSettled([watch(), watch()]);
+    return probes;
+  },
   async renewalAfterClose() {
     const { deadAttempts, lease, leases } = await afterIdleTime((socket) => socket.destroy());
     await leases.renew(lease);

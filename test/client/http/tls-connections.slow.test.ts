@@ -25,6 +25,7 @@ async function runOn(runtime: string, bundle: string) {
     endedAttempt: { connections: 1 },
     renewalBesideWatch: { newConnections: 0 },
     lastLease: { isKeptBefore: true, isKeptAfter: false },
+    probesDuringHandshake: 0,
     renewalAfterClose: 0,
     renewalAfterDrop: 1,
     onlyAttemptAfterDrop: 0,

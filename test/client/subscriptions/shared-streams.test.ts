@@ -3,7 +3,9 @@ import { afterEach, describe, expect, test } from "bun:test";
 import { createClient } from "../../../src/client";
 import { testApi } from "../../api/rest/test-api";
 import { shareAllStreams } from "../../support/client-tuning";
+import { randomFrom } from "../../support/seeded-random";
 import { until } from "../../support/until";
+import { failure } from "../fake-network";
 
 const ENDPOINT = "http://localhost";
 let stop = new AbortController();
@@ -16,6 +18,7 @@ afterEach(() => {
 function setUp({
   intercept = (_url, _init) => undefined,
   pageOrigin = null,
+  random = () => 0,
   rewrite = (url) => url,
 } = {}) {
   const { api, node } = testApi();
@@ -44,7 +47,7 @@ function setUp({
     };
     return new Response(new ReadableStream({ pull }), response);
   };
-  const surroundings = { fetch, pageOrigin, random: () => 0 };
+  const surroundings = { fetch, pageOrigin, random };
   const create = (token) => createClient({ endpoints: [ENDPOINT], surroundings, token });
   const connect = (token) => shareAllStreams(create(token));
   const breakAll = () => {
@@ -132,6 +135,27 @@ describe("watches", () => {
     for (const got of watches) {
       expect(got).toMatchObject({ values: ["missed"], lost: ["the stream ended"] });
     }
+  });
+
+  test("reopen in one request with an observer, also after failed attempts", async () => {
+    let refusals = 0;
+    const intercept = (url) => {
+      if (/watch|streams|elections/.test(url) && refusals-- > 0) throw failure("ECONNREFUSED");
+    };
+    const { breakAll, create, seen } = setUp({ intercept, random: randomFrom(1).random });
+    const client = create();
+    const watches = [await started(client, { key: "k" }), await started(client, { key: "k" })];
+    const observer = client.leaders("e", { signal: stop.signal });
+    await observer.next();
+    void observer.next();
+    seen.paths.length = 0;
+    refusals = 3;
+    breakAll();
+    await until(() => seen.open.size > 0);
+    expect(seen.paths.filter((path) => path !== "/livez")).toEqual(Array(4).fill("/v1/streams"));
+    expect(seen.streams.at(-1)).toHaveLength(3);
+    await client.set("k", "new");
+    await until(() => watches.every(({ values }) => values.length > 0));
   });
 
   test("have their own rights and errors", async () => {
