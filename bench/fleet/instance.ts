@@ -85,10 +85,14 @@ export class Gap {
     return this.#current !== null;
   }
 
+  async untilEnded(): Promise<void> {
+    await this.#current?.promise;
+  }
+
   /** Waits for the end of the gap, if there is one, and then for the instance's delay. */
   async beforeReopening({ jitter }: Instance): Promise<void> {
     do {
-      await this.#current?.promise;
+      await this.untilEnded();
       await Bun.sleep(jitter * REOPEN_MS_MAX);
     } while (this.isActive);
   }
