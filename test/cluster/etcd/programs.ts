@@ -7,11 +7,24 @@ import { withCluster } from "../harness/cluster";
 import { eventually } from "../harness/deadline";
 import { freePort } from "../harness/ports";
 
+const HEALTH_MS_MAX = 3_000;
+
+export async function untilHealthy(ports: readonly number[]): Promise<void> {
+  await eventually("all members to be healthy", EVENT_MS_MAX, async () => {
+    // A member of etcd that is starting accepts a connection, but does not respond.
+    const signal = AbortSignal.timeout(HEALTH_MS_MAX);
+    const check = (port: number) => fetch(`http://127.0.0.1:${port}/health`, { signal });
+    const health = await Promise.all(ports.map(check));
+    return health.every(({ ok }) => ok) ? true : null;
+  });
+}
+
 /** An etcd cluster. */
 export class Etcd {
   readonly ports: readonly number[];
   readonly #folder = mkdtempSync(join(tmpdir(), "balsa-etcd-"));
   readonly #members: Bun.Subprocess[] = [];
+  readonly #flags: string[][] = [];
 
   /** `command` is the program, with any further flags. */
   constructor(
@@ -34,19 +47,27 @@ export class Etcd {
       ];
       if (snapshot !== undefined)
         await Bun.$`etcdctl snapshot restore ${snapshot} ${member}`.quiet();
-      const flags = [
+      this.#flags[at] = [
         ...member,
         ...["--listen-client-urls", client, "--advertise-client-urls", client],
         ...["--listen-peer-urls", peer],
       ];
-      this.#members.push(
-        Bun.spawn([...this.command, ...flags], { stdio: ["ignore", "ignore", "ignore"] }),
-      );
+      this.startMember(at);
     }
-    await eventually("etcd to be healthy", EVENT_MS_MAX, async () => {
-      const health = await Promise.all(this.ports.map((port) => fetch(`${urlAt(port)}/health`)));
-      return health.every(({ ok }) => ok) ? true : null;
-    });
+    await untilHealthy(this.ports);
+  }
+
+  /** Does nothing if the member is running. */
+  startMember(at: number): void {
+    const member = this.#members[at];
+    if (member?.exitCode === null && member.signalCode === null) return;
+    const command = [...this.command, ...(this.#flags[at] ?? [])];
+    this.#members[at] = Bun.spawn(command, { stdio: ["ignore", "ignore", "ignore"] });
+  }
+
+  async stopMember(at: number, signal: NodeJS.Signals): Promise<void> {
+    this.#members[at]?.kill(signal);
+    await this.#members[at]?.exited;
   }
 
   async killLeader(): Promise<void> {
@@ -79,14 +100,27 @@ export interface Store {
   readonly name: "Balsa" | "etcd";
   readonly ports: readonly number[];
   killLeader(): Promise<void>;
+  /** Stops the node with `ports[at]` cleanly. */
+  stop(at: number): Promise<unknown>;
+  kill(at: number): Promise<void>;
+  /** Starts that node, unless it is running. */
+  start(at: number): void;
 }
 
 export async function onBalsa(scenario: (store: Store) => Promise<void>): Promise<void> {
   const ports = [freePort(), freePort(), freePort()];
   const flagsOf = (id: number) => ["--etcd", `127.0.0.1:${ports[id - 1]}`];
   await withCluster({ flagsOf }, (cluster) => {
-    const killLeader = async () => (await cluster.leader()).kill();
-    return scenario({ name: "Balsa", ports, killLeader });
+    return scenario({
+      name: "Balsa",
+      ports,
+      killLeader: async () => (await cluster.leader()).kill(),
+      stop: (at) => cluster.node(at + 1).stop(),
+      kill: (at) => cluster.node(at + 1).kill(),
+      start(at) {
+        if (!cluster.node(at + 1).isRunning) cluster.node(at + 1).start();
+      },
+    });
   });
 }
 
@@ -94,7 +128,14 @@ export async function onEtcd(scenario: (store: Store) => Promise<void>): Promise
   const etcd = new Etcd(3);
   try {
     await etcd.start();
-    await scenario({ name: "etcd", ports: etcd.ports, killLeader: () => etcd.killLeader() });
+    await scenario({
+      name: "etcd",
+      ports: etcd.ports,
+      killLeader: () => etcd.killLeader(),
+      stop: (at) => etcd.stopMember(at, "SIGTERM"),
+      kill: (at) => etcd.stopMember(at, "SIGKILL"),
+      start: (at) => etcd.startMember(at),
+    });
   } finally {
     await etcd.stop();
   }
