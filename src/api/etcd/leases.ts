@@ -72,9 +72,22 @@ async function* keepAlive(
   };
   const abort = () => call.context.abort(etcdError("invalidToken"));
   const stopChecking = call.service.whileAllowed(call.credentials, { kind: "ownAccount" }, abort);
+  const { signal } = call.context;
+  let stopWaiting = () => {};
+  signal.addEventListener("abort", () => stopWaiting());
   try {
     const received = renewEach().finally(() => responses.end());
-    for await (const response of responses) yield await response;
+    received.catch(() => {});
+    for await (const response of responses) {
+      if (signal.aborted) return;
+      // Without a leader, a renewal waits for its whole timeout.
+      const renewed = await new Promise<Awaited<typeof response> | null>((resolve, reject) => {
+        stopWaiting = () => resolve(null);
+        response.then(resolve, reject);
+      });
+      if (renewed === null) return;
+      yield renewed;
+    }
     await received;
   } finally {
     stopChecking();
