@@ -1,4 +1,4 @@
-/** Checks architecture.md and elections.md in docs/internals against the source tree. */
+/** Checks the pages of docs/internals against the source tree. */
 import { expect, test } from "bun:test";
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { mutants } from "./checker/mutants";
@@ -6,7 +6,9 @@ import { mutants } from "./checker/mutants";
 const root = `${import.meta.dir}/..`;
 const read = (page: string) => readFileSync(`${root}/docs/internals/${page}`, "utf8");
 
-test.each(["architecture.md", "elections.md"])("every path in %s exists", (page) => {
+const PAGES = ["architecture.md", "dependencies.md", "elections.md"];
+
+test.each(PAGES)("every path in %s exists", (page) => {
   const paths = [...read(page).matchAll(/`((?:src|test)\/[\w/.-]+)`/g)].map(
     ([, path = ""]) => path,
   );

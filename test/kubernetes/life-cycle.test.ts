@@ -151,9 +151,8 @@ step("last release: upgrade with unchanged values", 3, async () => {
   expect(await secrets()).toBe(before);
   expect(await kubectl("exec balsa-0 -- balsa backup verify /backups")).toContain("revision");
 
-  const [protect] = readPage("docs/operations/upgrades.md").match(/^kubectl patch secret .*/m) ?? [
-    "",
-  ];
+  const steps = readPage("docs/operations/older-releases.md");
+  const [protect] = steps.match(/^kubectl patch secret .*/m) ?? [""];
   await cluster.shell(protect);
   await cluster.helm("upgrade", "balsa", CHART, "--reuse-values");
   const isImmutable = "get secret balsa-tls balsa-auth -o jsonpath={.items[*].immutable}";

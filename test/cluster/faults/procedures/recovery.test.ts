@@ -1,4 +1,4 @@
-/** The disaster procedures of recovery.md, membership.md and backup.md, with their own commands. */
+/** The manual's disaster procedures, with their own commands. */
 import { expect } from "bun:test";
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { EVENT_MS_MAX } from "../../../support/timeouts";
@@ -42,7 +42,7 @@ procedure("lost majority, with pinned nodes, backups and a running client", asyn
   expect(await eventually("a backup", EVENT_MS_MAX, findBackup)).toContain(newId.slice(0, 16));
   expect(await operator.run("balsa backup verify backups --json")).toContain(newId);
 
-  const setAside = section("recovery.md#Files that were set aside");
+  const setAside = section("rare-failures.md#Files that were set aside");
   await operator.run(setAside.command("mkdir"));
   await operator.run(setAside.command("mktemp"));
   await operator.run(setAside.command("mkdir"));
