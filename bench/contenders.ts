@@ -1,4 +1,4 @@
-/** The clusters that a scenario compares: both kinds of Balsa and etcd, or two commits. */
+/** The clusters that a scenario compares: Balsa and etcd, or two commits. */
 import { join } from "node:path";
 import type { Lab, System } from "./lab";
 import type { ClientProgram } from "./load/client-program";
@@ -36,10 +36,10 @@ const balsaAt = (
   snapshot: snapshotBalsa,
 });
 
-/** This tree from source, its native binary, and etcd. */
-export const balsaAndEtcd = (nativeBinary: string): readonly Contender[] => [
+/** This tree from source, its native binary if one is given, and etcd. */
+export const balsaAndEtcd = (nativeBinary: string | null): readonly Contender[] => [
   balsaAt("balsa", projectRoot),
-  balsaAt("native", projectRoot, nativeBinary),
+  ...(nativeBinary === null ? [] : [balsaAt("native", projectRoot, nativeBinary)]),
   {
     name: "etcd",
     create: (folder, options) =>

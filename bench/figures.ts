@@ -325,10 +325,21 @@ export const SUMMARY_ROWS: readonly Row[] = [
   summaryRow("Failover: the leader freezes", "leader frozen", "failoverMs"),
   summaryRow("Writes, 64 callers, usual clients", SETS, "perSecond"),
   summaryRow("Writes, 64 callers, etcd's client, batched by hand", SETS, "perSecond", GATHERED),
+  summaryRow("Taking a free lock", "one machine, free, 1 caller", "p50Ms"),
   summaryRow("Single node: restart with a million keys", MILLION_KEYS_RESTART, "failoverMs"),
   summaryRow("3,000 simulated clients resume their watches", "a resume after a gap", "reachMs"),
   summaryRow("2,000 simulated clients with TLS: full restart", "TLS, full restart", "servedMs"),
   summaryRow("Writes, 64 callers, against one Redis", SETS, "perSecond", ON_REDIS),
+];
+
+/** The published table of the native binary. */
+export const NATIVE_ROWS: readonly Row[] = [
+  ...rows(["sets, 1 caller, first 3 s", SETS], ["perSecond"], OWN_CLIENT),
+  ...rows(["a full history, sets"], ["perSecond"], OWN_CLIENT),
+  ...rows(["at rest, new processes"], ["cpuPercent"], OWN_CLIENT),
+  ...rows(["at rest"], ["residentMiB"], OWN_CLIENT),
+  ...rows([MILLION_KEYS_RESTART, "leader killed"], ["failoverMs"], OWN_CLIENT),
+  ...rows(["TLS, full restart"], ["servedMs"], OWN_CLIENT),
 ];
 
 const AGAINST_BASE: Columns = { Balsa: "balsa", base: "base" };

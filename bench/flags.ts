@@ -6,6 +6,8 @@ export interface BenchFlags {
   readonly scenarios: readonly ScenarioName[];
   /** A revision to compare with instead of the other products, or null. */
   readonly against: string | null;
+  /** Also builds and measures the native binary. */
+  readonly hasNative: boolean;
   readonly passes: number;
   /** Runs one short round without a warm-up, as a smoke test. Its figures are not reliable. */
   readonly isQuick: boolean;
@@ -16,8 +18,8 @@ export interface BenchFlags {
 }
 
 export const USAGE =
-  "usage: npm run bench -- [--only NAME,NAME] [--against COMMIT] [--passes N] [--quick] " +
-  "[--json FILE] [--instances N]";
+  "usage: npm run bench -- [--only NAME,NAME] [--against COMMIT | --native] [--passes N] " +
+  "[--quick] [--json FILE] [--instances N]";
 
 function readScenario(word: string): ScenarioName {
   const name = SCENARIO_NAMES.find((known) => known === word);
@@ -32,13 +34,15 @@ export function readFlags(words: readonly string[]): BenchFlags {
     options: {
       only: { type: "string" },
       against: { type: "string" },
+      native: { type: "boolean", default: false },
       passes: { type: "string" },
       quick: { type: "boolean", default: false },
       instances: { type: "string" },
       json: { type: "string" },
     },
   });
-  const { against = null, json = null, only, quick } = values;
+  const { against = null, json = null, native, only, quick } = values;
+  if (native && against !== null) throw new Error("--native cannot be combined with --against");
   const passes = Number(values.passes ?? (quick ? 1 : PASSES));
   if (!Number.isSafeInteger(passes) || passes < 1) {
     throw new Error("--passes must be a positive integer");
@@ -52,5 +56,13 @@ export function readFlags(words: readonly string[]): BenchFlags {
   }
   const defaults = against === null ? SCENARIO_NAMES : ["calls"];
   const scenarios = [...new Set(only?.split(",") ?? defaults)].map(readScenario);
-  return { scenarios, against, passes, isQuick: quick, jsonFile: json, instances };
+  return {
+    scenarios,
+    against,
+    hasNative: native,
+    passes,
+    isQuick: quick,
+    jsonFile: json,
+    instances,
+  };
 }

@@ -116,7 +116,8 @@ async function runPasses(
 
 async function compareWithPeers(flags: BenchFlags): Promise<Results> {
   const measures = new Map(flags.scenarios.map((name) => [name, SCENARIOS[name].measure]));
-  const results = await runPasses(flags, measures, balsaAndEtcd(buildNativeBinary()));
+  const contenders = balsaAndEtcd(flags.hasNative ? buildNativeBinary() : null);
+  const results = await runPasses(flags, measures, contenders);
   console.log(formatResults(results));
   const obstacle = flags.jsonFile === null ? findObstacle(results) : `it is in ${flags.jsonFile}`;
   if (obstacle === null) await publish(results);

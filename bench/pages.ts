@@ -1,36 +1,50 @@
-/** Writes the results file and the generated parts of the two READMEs. */
+/** Writes the results files and the generated parts of the two READMEs. */
 import { join } from "node:path";
-import { SUMMARY_ROWS, TABLES } from "./figures";
+import { NATIVE_ROWS, SUMMARY_ROWS, TABLES } from "./figures";
 import { type Results, serializeResults } from "./results";
 import { projectRoot } from "./revision";
-import { formatHeadlines, formatSummary, formatTable } from "./tables";
+import { formatHeadlines, formatNativeTable, formatSummary, formatTable } from "./tables";
 
 export const RESULTS_FILE = join(projectRoot, "bench/results.json");
+/** The source of the native binary's table, which outlasts the runs that omit that binary. */
+export const NATIVE_RESULTS_FILE = join(projectRoot, "bench/native-results.json");
 const CLOSING = "<!-- end of results -->";
 const NOT_MEASURED = "The published run does not include this scenario.";
 
 const caution = ({ isQuick }: Results): string =>
   isQuick ? "**These figures come from a quick run and are not reliable.**\n\n" : "";
 
-function describeRun(results: Results): string {
-  const { isClean, machine, revision, startedAt, versions } = results.facts;
+function describeOrigin({ facts: { isClean, machine, revision, startedAt } }: Results): string {
   const commit = `commit ${revision}${isClean ? "" : " with changes"}`;
-  const programs = Object.entries(versions).map(([name, version]) => `${name} ${version}`);
-  return (
-    `${caution(results)}Measured on ${startedAt.slice(0, 10)} at ${commit}, on ${machine}.\n` +
-    `Versions: ${programs.join(", ")}.`
-  );
+  return `Measured on ${startedAt.slice(0, 10)} at ${commit}, on ${machine}.`;
+}
+
+function describeRun(results: Results): string {
+  const programs = Object.entries(results.facts.versions).map((program) => program.join(" "));
+  return `${caution(results)}${describeOrigin(results)}\nVersions: ${programs.join(", ")}.`;
 }
 
 /** Formats all results for the terminal. */
 export function formatResults(results: Results): string {
-  const tables = TABLES.map(({ rows, title }) => [title, formatTable(results.samples, rows)]);
+  const { samples } = results;
+  const tables = TABLES.flatMap(({ rows, title }) => [
+    [title, formatTable(samples, rows)],
+    [`${title} (native binary)`, formatNativeTable(samples, rows)],
+  ]);
   return [
     ...tables.filter(([, table]) => table !== "").flat(),
     "Headline results",
-    formatHeadlines(results.samples),
+    formatHeadlines(samples),
     describeRun(results),
   ].join("\n\n");
+}
+
+/** Returns the samples of the native binary's table, or null if the run omitted that binary. */
+export function selectNativeResults(results: Results): Results | null {
+  const samples = results.samples.filter(({ load, system }) =>
+    NATIVE_ROWS.some((row) => row.load === load && Object.values(row.columns).includes(system)),
+  );
+  return samples.some(({ system }) => system === "native") ? { ...results, samples } : null;
 }
 
 /** Replaces the text after the marker of each part. Throws if a marker is missing. */
@@ -45,14 +59,21 @@ export function withParts(page: string, parts: Readonly<Record<string, string>>)
 }
 
 /** Returns the path and the new text of each page that shows results. */
-export async function renderPages(results: Results): Promise<ReadonlyMap<string, string>> {
+export async function renderPages(
+  results: Results,
+  native: Results,
+): Promise<ReadonlyMap<string, string>> {
   const tables = TABLES.map(({ id, rows }) => [
     id,
     formatTable(results.samples, rows) || NOT_MEASURED,
   ]);
   const partsByPage = {
     "README.md": { summary: caution(results) + formatSummary(results.samples, SUMMARY_ROWS) },
-    "bench/README.md": { run: describeRun(results), ...Object.fromEntries(tables) },
+    "bench/README.md": {
+      run: describeRun(results),
+      ...Object.fromEntries(tables),
+      native: `${describeOrigin(native)}\n\n${formatNativeTable(native.samples, NATIVE_ROWS)}`,
+    },
   };
   const pages = new Map<string, string>();
   for (const [name, parts] of Object.entries(partsByPage)) {
@@ -63,6 +84,9 @@ export async function renderPages(results: Results): Promise<ReadonlyMap<string,
 }
 
 export async function publish(results: Results): Promise<void> {
+  const native: Results =
+    selectNativeResults(results) ?? (await Bun.file(NATIVE_RESULTS_FILE).json());
   await Bun.write(RESULTS_FILE, serializeResults(results));
-  for (const [path, text] of await renderPages(results)) await Bun.write(path, text);
+  await Bun.write(NATIVE_RESULTS_FILE, serializeResults(native));
+  for (const [path, text] of await renderPages(results, native)) await Bun.write(path, text);
 }

@@ -1,4 +1,4 @@
-/** The data that a run produces. Every published figure is derived from one such value. */
+/** The data that a run produces. Every published figure is derived from such a value. */
 
 export const SCENARIO_NAMES = [
   "calls",

@@ -4,7 +4,6 @@ import { type Sample, UNITS } from "./results";
 import { median } from "./statistics";
 
 type Column = keyof Columns;
-const KINDS: readonly Column[] = ["Balsa", "native"];
 const PEERS: readonly Column[] = ["etcd", "Redis", "base"];
 
 /** Balsa's figure divided by a peer's: the median round, the lowest and the highest. */
@@ -50,6 +49,7 @@ const formatRatio = ({ high, low, median }: Ratio): string =>
 
 /** Formats an aligned table whose first column is text. Columns without content are left out. */
 function markdownTable(heads: readonly string[], rows: readonly (readonly string[])[]): string {
+  if (rows.length === 0) return "";
   const columns = heads
     .map((head, at) => [head, ...rows.map((row) => row[at] ?? "")])
     .filter((cells, at) => at === 0 || cells.slice(1).some((cell) => cell !== ""))
@@ -90,43 +90,55 @@ function formatFigure(samples: readonly Sample[], row: Row, column: Column): str
   return (isMaximum ? formatRange : formatMedian)(samples, row, column);
 }
 
-/** Returns the cells of each row that has been measured on Balsa and on `peer`. */
-function formatRows(
+function formatPairedRatio(
   samples: readonly Sample[],
-  rows: readonly Row[],
+  row: Row,
+  kind: Column,
   peer: Column,
-): readonly string[][] {
-  return rows.flatMap((row) => {
-    if (KINDS.every((kind) => pairedRatio(samples, row, kind, peer) === null)) return [];
-    const figure = (column: Column): string => formatFigure(samples, row, column);
-    const ratio = (kind: Column): string => {
-      const paired = pairedRatio(samples, row, kind, peer);
-      return paired === null || isCount(row) ? "" : formatRatio(paired);
-    };
-    return [
-      [row.label, figure("Balsa"), figure(peer), ratio("Balsa"), figure("native"), ratio("native")],
-    ];
-  });
+): string {
+  const ratio = pairedRatio(samples, row, kind, peer);
+  return ratio === null || isCount(row) ? "" : formatRatio(ratio);
 }
 
-/** Gives each peer that has cells its own table, because one table for all would be too wide. */
-function formatByPeer(cellsOf: (peer: Column) => readonly string[][]): string {
-  return PEERS.flatMap((peer) => {
-    const heads = ["", "Balsa", peer, `Balsa ÷ ${peer}`, "native", `native ÷ ${peer}`];
-    const cells = cellsOf(peer);
-    return cells.length === 0 ? [] : markdownTable(heads, cells);
-  }).join("\n\n");
-}
+const HEADS = ["", "Balsa", ...PEERS.flatMap((peer) => [peer, `Balsa ÷ ${peer}`])];
+
+/** Returns the cells of each row that has been measured on Balsa and on a peer. */
+const formatRows = (samples: readonly Sample[], rows: readonly Row[]): readonly string[][] =>
+  rows
+    .filter((row) => PEERS.some((peer) => pairedRatio(samples, row, "Balsa", peer) !== null))
+    .map((row) => [
+      row.label,
+      formatFigure(samples, row, "Balsa"),
+      ...PEERS.flatMap((peer) => [
+        formatFigure(samples, row, peer),
+        formatPairedRatio(samples, row, "Balsa", peer),
+      ]),
+    ]);
 
 /** Returns an empty string if none of the rows has been measured. */
 export const formatTable = (samples: readonly Sample[], rows: readonly Row[]): string =>
-  formatByPeer((peer) => formatRows(samples, rows, peer));
+  markdownTable(HEADS, formatRows(samples, rows));
+
+/** Compares the native binary with the source. Returns an empty string if it was not measured. */
+export const formatNativeTable = (samples: readonly Sample[], rows: readonly Row[]): string =>
+  markdownTable(
+    ["", "native", "source", "native ÷ source"],
+    rows
+      .filter((row) => pairedRatio(samples, row, "native", "Balsa") !== null)
+      .map((row) => [
+        row.label,
+        formatFigure(samples, row, "native"),
+        formatFigure(samples, row, "Balsa"),
+        formatPairedRatio(samples, row, "native", "Balsa"),
+      ]),
+  );
 
 /** Formats the headlines of all tables. */
 export const formatHeadlines = (samples: readonly Sample[]): string =>
-  formatByPeer((peer) =>
+  markdownTable(
+    HEADS,
     TABLES.flatMap((table) => {
-      const rows = formatRows(samples, headlineRows(table), peer);
+      const rows = formatRows(samples, headlineRows(table));
       return rows.length === 0 ? [] : [[`**${table.title}**`], ...rows];
     }),
   );
@@ -172,21 +184,19 @@ export function compareRuns(
   second: readonly Sample[],
 ): { readonly table: string; readonly agrees: boolean } {
   const printed = (factor: number): number => Number(roundFactor(factor));
-  const compareRow = (row: Row, kind: Column, peer: Column): readonly string[][] => {
+  const compareRow = (row: Row, peer: Column): readonly string[][] => {
     const [first, next] = [published, second].map((samples) =>
-      pairedRatio(samples, row, kind, peer),
+      pairedRatio(samples, row, "Balsa", peer),
     );
     if (!first) return [];
     const factor = next ? printed(next.median) : Number.NaN;
     const isWithin = printed(first.low) <= factor && factor <= printed(first.high);
     const ratios = [formatRatio(first), next ? formatRatio(next) : "not measured"];
-    return [[row.label, `${kind} ÷ ${peer}`, ...ratios, isWithin ? "yes" : "NO"]];
+    return [[row.label, `Balsa ÷ ${peer}`, ...ratios, isWithin ? "yes" : "NO"]];
   };
   const cells = TABLES.filter(({ headlines }) => headlines.length > 0).flatMap((table) => [
     [`**${table.title}**`],
-    ...headlineRows(table).flatMap((row) =>
-      PEERS.flatMap((peer) => KINDS.flatMap((kind) => compareRow(row, kind, peer))),
-    ),
+    ...headlineRows(table).flatMap((row) => PEERS.flatMap((peer) => compareRow(row, peer))),
   ]);
   return {
     table: markdownTable(["", "ratio", "published", "second run", "within the spread"], cells),

@@ -1,5 +1,6 @@
 /** `bun run bench` before it starts anything. */
 import { describe, expect, test } from "bun:test";
+import { balsaAndEtcd } from "../../bench/contenders";
 import { readFlags } from "../../bench/flags";
 import { findFileSystemType, parseVersion } from "../../bench/machine-facts";
 import { withoutTuning } from "../../bench/peers/daemon";
@@ -12,9 +13,16 @@ const isLinux = requires(process.platform === "linux", "not Linux");
 
 describe("benchmark flags", () => {
   const read = (line: string) => readFlags(line.split(" "));
-  test("select a complete run by default", () => {
+  test("select a complete run without the native binary by default", () => {
     const flags = { against: null, passes: 3, isQuick: false, jsonFile: null, instances: null };
-    expect(readFlags([])).toEqual({ ...flags, scenarios: SCENARIO_NAMES });
+    expect(readFlags([])).toEqual({ ...flags, hasNative: false, scenarios: SCENARIO_NAMES });
+  });
+  test("add the native binary on request", () => {
+    expect(read("--native").hasNative).toBe(true);
+    expect(() => read("--native --against main")).toThrow("cannot be combined");
+    const names = (binary) => balsaAndEtcd(binary).map(({ name }) => name);
+    expect(names(null)).toEqual(["balsa", "etcd"]);
+    expect(names("dist/balsa-native")).toEqual(["balsa", "native", "etcd"]);
   });
   test("select a part of it", () => {
     expect(read("--only fleet --instances 500").instances).toBe(500);

@@ -3,14 +3,21 @@ import { expect, test } from "bun:test";
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { headlineRows, SUMMARY_ROWS, TABLES } from "../../bench/figures";
-import { RESULTS_FILE, renderPages, withParts } from "../../bench/pages";
+import { headlineRows, NATIVE_ROWS, SUMMARY_ROWS, TABLES } from "../../bench/figures";
+import {
+  NATIVE_RESULTS_FILE,
+  RESULTS_FILE,
+  renderPages,
+  selectNativeResults,
+  withParts,
+} from "../../bench/pages";
 import { findObstacle, type Results, SCENARIO_NAMES, serializeResults } from "../../bench/results";
 
 const published: Results = await Bun.file(RESULTS_FILE).json();
+const native: Results = await Bun.file(NATIVE_RESULTS_FILE).json();
 
 test("the pages show the published results", async () => {
-  const pages = await renderPages(published);
+  const pages = await renderPages(published, native);
   expect(pages.size).toBe(2);
   for (const [path, text] of pages) expect(readFileSync(path, "utf8")).toBe(text);
 });
@@ -29,10 +36,25 @@ test("the published results fill every cell of the tables that they include", ()
     ),
   );
   const cells = [...included.flatMap(({ rows }) => rows), ...SUMMARY_ROWS].flatMap(
-    ({ columns, load, metric }) =>
+    ({ columns: { native: _optional, ...columns }, load, metric }) =>
       Object.values(columns).map((system) => `${load}/${system}/${metric}`),
   );
   expect(cells.filter((cell) => !measured.includes(cell))).toEqual([]);
+});
+
+test("the native binary's table keeps its commit after a run without it", async () => {
+  const later = {
+    ...published,
+    facts: { ...published.facts, revision: "a-later-commit" },
+    samples: published.samples.filter(({ system }) => !system.includes("native")),
+  };
+  expect(selectNativeResults(later)).toBeNull();
+  expect(selectNativeResults(native)).toEqual(native);
+  const [, page] = (await renderPages(later, native)).values();
+  const [before, table] = page.split("<!-- results: native -->");
+  expect(before).toContain("commit a-later-commit");
+  expect(table).toContain(`commit ${native.facts.revision}`);
+  for (const { label } of NATIVE_ROWS) expect(table).toContain(`| ${label} `);
 });
 
 test("every row has both kinds of Balsa, with the same client", () => {

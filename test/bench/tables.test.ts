@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import type { Row } from "../../bench/figures";
 import type { Sample, SystemName } from "../../bench/results";
-import { compareRuns, formatSummary, formatTable } from "../../bench/tables";
+import { compareRuns, formatNativeTable, formatSummary, formatTable } from "../../bench/tables";
 
 const load = "sets, 1 caller";
 const columns = { Balsa: "balsa", native: "native", etcd: "etcd", Redis: "redis" } as const;
@@ -74,16 +74,21 @@ const bothKinds = (native: number): Sample[] => [
   ...rates("etcd", [200]),
 ];
 
-test("shows both kinds of Balsa, in one table for each peer", () => {
+test("shows all peers in one table, without the native binary", () => {
   expect(formatTable([...bothKinds(400), ...rates("redis", [500])], [row]).split("\n")).toEqual([
-    "|      | Balsa | etcd | Balsa ÷ etcd | native | native ÷ etcd |",
-    "| ---- | ----: | ---: | -----------: | -----: | ------------: |",
-    "| sets |   100 |  200 |        0.50× |    400 |         2.00× |",
-    "",
-    "|      | Balsa | Redis | Balsa ÷ Redis | native | native ÷ Redis |",
-    "| ---- | ----: | ----: | ------------: | -----: | -------------: |",
-    "| sets |   100 |   500 |         0.20× |    400 |          0.80× |",
+    "|      | Balsa | etcd | Balsa ÷ etcd | Redis | Balsa ÷ Redis |",
+    "| ---- | ----: | ---: | -----------: | ----: | ------------: |",
+    "| sets |   100 |  200 |        0.50× |   500 |         0.20× |",
   ]);
+});
+
+test("compares the native binary with the source, if it was measured", () => {
+  expect(formatNativeTable(bothKinds(400), [row]).split("\n")).toEqual([
+    "|      | native | source | native ÷ source |",
+    "| ---- | -----: | -----: | --------------: |",
+    "| sets |    400 |    100 |           4.00× |",
+  ]);
+  expect(formatNativeTable(run(1, 1, 1), [row])).toBe("");
 });
 
 test("the summary leaves out the native binary", () => {
@@ -94,9 +99,9 @@ test("the summary leaves out the native binary", () => {
   ]);
 });
 
-test("a second run must confirm the native binary too", () => {
-  expect(compareRuns(bothKinds(400), bothKinds(400)).agrees).toBe(true);
-  expect(compareRuns(bothKinds(400), bothKinds(300)).agrees).toBe(false);
+test("a run without the native binary can confirm one with it", () => {
+  const second = bothKinds(400).filter(({ system }) => system !== "native");
+  expect(compareRuns(bothKinds(400), second).agrees).toBe(true);
 });
 
 test("leaves out rows that were not measured", () => {
