@@ -1,16 +1,29 @@
 /** Formats the results of a run. */
 import type { Result } from "./result";
 
+const SLOWEST_STEPS_MAX = 10;
+
 /** Describes the result of one step in a line. */
-export function formatResult({ failure, passed, skipped }: Result): string {
-  if (failure !== null) return `FAILED: ${failure}`;
-  return skipped === 0 ? `ok: ${passed}` : `ok: ${passed}, skipped: ${skipped}`;
+export function formatResult({ failure, passed, seconds, skipped }: Result): string {
+  const time = seconds === undefined ? "" : ` (${seconds} s)`;
+  if (failure !== null) return `FAILED: ${failure}${time}`;
+  return `ok: ${passed}${skipped === 0 ? "" : `, skipped: ${skipped}`}${time}`;
 }
 
 const section = (title: string, lines: readonly string[]): readonly string[] =>
   lines.length === 0 ? [] : ["", title, ...lines.map((line) => `  ${line}`)];
 
-/** Lists the skips and failures. The last line is `N passed, N failed`. */
+function listSlowest(results: readonly Result[]): readonly string[] {
+  const timed = results.flatMap(({ name, seconds }) => (seconds ? [{ name, seconds }] : []));
+  const totalSeconds = timed.reduce((sum, { seconds }) => sum + seconds, 0);
+  const lines = timed
+    .sort((a, b) => b.seconds - a.seconds)
+    .slice(0, SLOWEST_STEPS_MAX)
+    .map(({ name, seconds }) => `${`${seconds}`.padStart(5)} s  ${name}`);
+  return section(`Slowest steps, of ${totalSeconds} s in total:`, lines);
+}
+
+/** Lists the slowest steps, the skips and the failures. The last line is `N passed, N failed`. */
 export function summarize(results: readonly Result[], unfinishedSteps: number) {
   const total = (count: "passed" | "failed") => results.reduce((sum, one) => sum + one[count], 0);
   const skips = results
@@ -24,6 +37,7 @@ export function summarize(results: readonly Result[], unfinishedSteps: number) {
   else if (total("passed") + total("failed") === 0) problems.push("no test ran");
   const failed = total("failed") + problems.length;
   const lines = [
+    ...listSlowest(results),
     ...section("Skipped tests:", skips),
     ...section("Failures:", [...failures, ...problems]),
     "",

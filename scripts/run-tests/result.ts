@@ -13,6 +13,8 @@ export interface Result {
   readonly failure: string | null;
   /** The reasons that `test/support/requirements.ts` printed. */
   readonly skipReasons: readonly string[];
+  /** How long the step ran. Absent if the runner did not measure it. */
+  readonly seconds?: number;
 }
 
 type Counts = Pick<Result, "passed" | "failed" | "skipped">;

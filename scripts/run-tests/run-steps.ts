@@ -32,9 +32,11 @@ async function runStep(step: Step, options: RunOptions): Promise<Result | null> 
   };
   const { command, timeoutMs } = step;
   const logPath = journal.logPath(step);
+  const startMs = performance.now();
   const exit = await runInGroup(command, { cwd: root, env, logPath, timeoutMs, signal });
   if (signal.aborted && !exit.isTimedOut) return journal.resultOf(step);
-  return resultOf(step, exit, journal.readLog(step));
+  const seconds = Math.round((performance.now() - startMs) / 1000);
+  return { ...resultOf(step, exit, journal.readLog(step)), seconds };
 }
 
 function printFailure(step: Step, isEarlier: boolean, { journal, print }: RunOptions): void {
@@ -53,7 +55,6 @@ export async function runSteps(steps: readonly Step[], options: RunOptions): Pro
   const results: Result[] = [];
   for (const [index, step] of steps.entries()) {
     if (signal.aborted) break;
-    const startMs = performance.now();
     const earlier = journal.resultOf(step);
     print(`[${index + 1}/${steps.length}] ${step.name}`);
     const result = earlier ?? (await runStep(step, options));
@@ -62,8 +63,7 @@ export async function runSteps(steps: readonly Step[], options: RunOptions): Pro
     if (result.failure !== null || !hasTreeChanged) {
       journal.record(step, result);
       results.push(result);
-      const seconds = Math.round((performance.now() - startMs) / 1000);
-      print(`  ${formatResult(result)} (${earlier === null ? `${seconds} s` : "earlier run"})`);
+      print(`  ${formatResult(result)}${earlier === null ? "" : ", in an earlier run"}`);
       if (result.failure !== null) printFailure(step, earlier !== null, options);
     }
     if (hasTreeChanged) {

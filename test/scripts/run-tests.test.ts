@@ -113,6 +113,19 @@ describe("the report", () => {
     expect((await running).isPassed).toBe(true);
   });
 
+  test("lists the ten slowest steps, including those of an earlier run", async () => {
+    const journal = new Journal(join(root, "run"), 7);
+    const steps = Array.from({ length: 11 }, (_, at) => shell(`step-${at + 1}`, "true"));
+    await run(steps);
+    for (const [at, step] of steps.entries()) {
+      expect(journal.resultOf(step).seconds).toBeGreaterThanOrEqual(0);
+      journal.record(step, { ...journal.resultOf(step), seconds: at + 1 });
+    }
+    const { text } = await run(steps);
+    expect(text).toContain("of 66 s in total:\n     11 s  step-11\n     10 s  step-10\n");
+    expect(text).toEndWith(" 2 s  step-2\n\n11 passed, 0 failed");
+  });
+
   test("fails if every test was skipped", async () => {
     expect((await run([tests(SKIP)])).text).toEndWith("no test ran\n\n0 passed, 1 failed");
   });
