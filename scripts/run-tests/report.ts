@@ -23,7 +23,15 @@ function listSlowest(results: readonly Result[]): readonly string[] {
   return section(`Slowest steps, of ${totalSeconds} s in total:`, lines);
 }
 
-/** Lists the slowest steps, the skips and the failures. The last line is `N passed, N failed`. */
+/** These are no failure, because the seeds of one run can miss a rare mark by chance. */
+function findUnreachedMarks(results: readonly Result[]): readonly string[] {
+  const [first = [], ...others] = results.flatMap(({ unreachedMarks }) =>
+    unreachedMarks ? [unreachedMarks] : [],
+  );
+  return first.filter((mark) => others.every((marks) => marks.includes(mark)));
+}
+
+/** Lists the slowest steps, the gaps and the failures. The last line is `N passed, N failed`. */
 export function summarize(results: readonly Result[], unfinishedSteps: number) {
   const total = (count: "passed" | "failed") => results.reduce((sum, one) => sum + one[count], 0);
   const skips = results
@@ -38,6 +46,7 @@ export function summarize(results: readonly Result[], unfinishedSteps: number) {
   const failed = total("failed") + problems.length;
   const lines = [
     ...listSlowest(results),
+    ...section("Coverage marks that no seed reached:", findUnreachedMarks(results)),
     ...section("Skipped tests:", skips),
     ...section("Failures:", [...failures, ...problems]),
     "",

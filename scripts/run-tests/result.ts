@@ -15,6 +15,8 @@ export interface Result {
   readonly skipReasons: readonly string[];
   /** How long the step ran. Absent if the runner did not measure it. */
   readonly seconds?: number;
+  /** The coverage marks that no seed reached. Absent unless the step is a search of seeds. */
+  readonly unreachedMarks?: readonly string[];
 }
 
 type Counts = Pick<Result, "passed" | "failed" | "skipped">;
@@ -27,6 +29,14 @@ function readCounts(output: string): Counts | null {
   if (summary === undefined) return null;
   const count = (word: string) => Number(new RegExp(`(\\d+) ${word}\n`).exec(summary[0])?.[1] ?? 0);
   return { passed: count("pass"), failed: count("fail"), skipped: count("skip") + count("todo") };
+}
+
+/** Reads the line in which a search prints how many seeds reached each coverage mark. */
+function readCoverage(output: string): Pick<Result, "unreachedMarks"> {
+  const line = /^coverage: (.+)/m.exec(output)?.[1];
+  if (line === undefined) return {};
+  const marks = line.split(/(?<= \d+), /);
+  return { unreachedMarks: marks.flatMap((mark) => /.+(?= 0$)/.exec(mark) ?? []) };
 }
 
 function findFailure({ kind }: Step, exit: Exit, counts: Counts | null): string | null {
@@ -57,6 +67,7 @@ export function resultOf(step: Step, exit: Exit, rawOutput: string): Result {
     skipped,
     failure,
     skipReasons,
+    ...(kind === "command" && readCoverage(output)),
   };
 }
 

@@ -126,6 +126,16 @@ describe("the report", () => {
     expect(text).toEndWith(" 2 s  step-2\n\n11 passed, 0 failed");
   });
 
+  test("lists the coverage marks that no batch of seeds reached", async () => {
+    const { isPassed, text } = await run([
+      shell("a", "true"),
+      shell("b", "echo 'coverage: a crash 0, a late, slow vote 0, a move 10'"),
+      shell("c", "echo 'coverage: a crash 20, a late, slow vote 0, a move 0'"),
+    ]);
+    expect(text).toEndWith("no seed reached:\n  a late, slow vote\n\n3 passed, 0 failed");
+    expect(isPassed).toBe(true);
+  });
+
   test("fails if every test was skipped", async () => {
     expect((await run([tests(SKIP)])).text).toEndWith("no test ran\n\n0 passed, 1 failed");
   });
