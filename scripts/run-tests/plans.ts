@@ -77,8 +77,8 @@ export function ciSteps(root: string): readonly Step[] {
 }
 
 /**
- * Returns the test files that get a step of their own: those of `test/cluster`, and every other
- * one that no command runs. A new file is therefore part of the release check wherever it is.
+ * Returns the test files that get a step of their own: all that no other step runs. A new file is
+ * therefore part of the release check wherever it is.
  */
 function separateTestFiles(root: string): readonly string[] {
   const { test } = Bun.TOML.parse(readFileSync(join(root, "bunfig.toml"), "utf8")) as {
@@ -90,7 +90,7 @@ function separateTestFiles(root: string): readonly string[] {
     const isIn = (folder: string) => path.startsWith(`${folder}/`);
     if (!TEST_FILE.test(path) || !existsSync(join(root, path))) return false;
     if (path.endsWith(SLOW_TEST) || isIn(KUBERNETES) || path === MIXED_KINDS) return false;
-    return isIn("test/cluster") || !isIn(test.root) || isIgnored(path);
+    return !isIn(test.root) || isIgnored(path);
   });
 }
 

@@ -285,8 +285,8 @@ describe("the plans", () => {
 
   test("the release check runs each test file that no other command runs", async () => {
     write("bunfig.toml", '[test]\nroot = "test"\npathIgnorePatterns = ["test/slow/**"]');
-    const separate = ["src/a.spec.tsx", "test/cluster/new/a.test.ts", "test/slow/a.test.ts"];
-    const others = ["test/a.test.ts", "test/slow/a.slow.test.ts", "test/slow/helper.ts"];
+    const separate = ["src/a.spec.tsx", "test/slow/a.test.ts"];
+    const others = ["test/cluster/a.test.ts", "test/slow/a.slow.test.ts", "test/slow/helper.ts"];
     for (const path of [...separate, ...others]) write(path, "");
     write("docs/learn/guarantees.md", "| 1 | Durability. | `one` |");
     await git("init");
