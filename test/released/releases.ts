@@ -19,6 +19,9 @@ export const RELEASES = [
 ] as const;
 export type Release = (typeof RELEASES)[number];
 
+/** The releases between 1a09a4d and the newest. They write the same formats as those two. */
+export const RELEASES_WITH_SAME_FORMATS = RELEASES.slice(RELEASES.indexOf("1a09a4d") + 1, -1);
+
 /** The statements of the typed programs. A release's file has only those that it added. */
 export function releasedStatements(releases: readonly Release[] = RELEASES): string[] {
   const read = (release: Release) =>
