@@ -140,6 +140,10 @@ export function unwrapRequestError(error: unknown): RequestError | null {
   return error instanceof Error && error.cause instanceof RequestError ? error.cause : null;
 }
 
+/**
+ * Do not reword the detail. Released clients match it to detect a proxy that has changed the key
+ * (`url-safety.ts` and `revision-reader.ts` in `client/keys`).
+ */
 export const keyNotFound = (key: string): RequestError =>
   refused("key_not_found", `there is no key ${JSON.stringify(key)}`);
 
