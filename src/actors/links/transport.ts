@@ -21,6 +21,8 @@ export interface LinkStatus {
   readonly state: "connecting" | "handshaking" | "open" | "backoff";
   /** Human-readable reason why the link is not open, or null if it is. */
   readonly reason: string | null;
+  /** Whether `reason` is that the peer accepted the connection but did not respond. */
+  readonly isUnresponsive?: boolean;
   /**
    * Monotonic time at which the peer last accepted the link, replied to a ping or closed the link.
    * Null if the link was never open.

@@ -78,10 +78,6 @@ export function missingQuorumMessage(
   return [`${needed} voters needed, ${reachable} reachable`, ...sentences].join("; ");
 }
 
-/** Whether the link failed because the peer accepted the connection but did not respond. */
-const isUnresponsive = (reason: string | null): boolean =>
-  reason?.startsWith("no handshake within") === true;
-
 /** Example: "node 2 unreachable for 14 s: connection refused". */
 export function unreachableMessage(
   { id, link, silenceMs }: PeerReachability,
@@ -115,7 +111,7 @@ function explainSilence(link: LinkStatus | null): string {
     );
   }
   const reason = link.reason ?? UNOPENED_LINK_REASONS[link.state];
-  return isUnresponsive(link.reason)
+  return link.isUnresponsive
     ? `${reason}: its host is reachable, but its process does not respond`
     : reason;
 }

@@ -47,6 +47,8 @@ export interface ConnectionContext {
   readonly retryDelayMs: number;
   /** Human-readable reason why the link is down. Null if it is open or has not failed yet. */
   readonly reason: string | null;
+  /** Whether `reason` is that the peer accepted the connection but did not respond. */
+  readonly isUnresponsive: boolean;
   readonly refusal: Refusal | null;
   /** The side that made the latest refusal. */
   readonly refusedBy?: HandshakeRefusal["by"];
@@ -94,6 +96,9 @@ export type ConnectionEffect =
 
 export const seconds = (ms: number): string => `${ms / 1_000} s`;
 
+/** Replaces all that the context says about why the link is down. */
+const withReason = (reason: string | null) => ({ reason, isUnresponsive: false, refusal: null });
+
 const connectionSetup = setup({
   types: {
     context: {} as ConnectionContext,
@@ -113,25 +118,24 @@ const connectionSetup = setup({
   actions: {
     noteReason: assign(({ event }) => {
       assertEvent(event, "stream.closed");
-      return { reason: event.reason, refusal: null };
+      return withReason(event.reason);
     }),
-    noteConnectTimeout: assign(({ context }) => ({
-      reason: `no connection within ${seconds(context.timings.connectTimeoutMs)}`,
-      refusal: null,
-    })),
+    noteConnectTimeout: assign(({ context }) =>
+      withReason(`no connection within ${seconds(context.timings.connectTimeoutMs)}`),
+    ),
     noteHandshakeTimeout: assign(({ context }) => ({
-      reason: `no handshake within ${seconds(context.timings.handshakeTimeoutMs)}`,
-      refusal: null,
+      ...withReason(`no handshake within ${seconds(context.timings.handshakeTimeoutMs)}`),
+      isUnresponsive: true,
     })),
     noteSilence: assign(({ context }) => ({
       reason: `silent for ${seconds(context.timings.silenceTimeoutMs)}`,
     })),
     noteRefusal: assign(({ event }) => {
       assertEvent(event, "greeting.refused");
-      return { reason: event.refusal.detail, refusal: event.refusal, refusedBy: event.by };
+      return { ...withReason(event.refusal.detail), refusal: event.refusal, refusedBy: event.by };
     }),
-    forgetReason: assign({ reason: null, refusal: null }),
-    noteStop: assign({ reason: "this node is stopping" }),
+    forgetReason: assign(withReason(null)),
+    noteStop: assign({ reason: "this node is stopping", isUnresponsive: false }),
     forgetFailures: assign({ failures: 0 }),
     drawBackoff: assign(({ context }) => {
       const failures = context.failures + 1;
@@ -170,8 +174,7 @@ export const connectionMachine = connectionSetup.createMachine({
     random: seedRandom(input.seed),
     failures: 0,
     retryDelayMs: 0,
-    reason: null,
-    refusal: null,
+    ...withReason(null),
   }),
   initial: "connecting",
   on: ignoring("redial.requested"),

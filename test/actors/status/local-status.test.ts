@@ -75,7 +75,7 @@ test.each([
   [{ state: "handshaking" }, "unreachable for 2 s: it accepted the connection but has not"],
   [{ state: "backoff" }, "unreachable for 2 s: this node is waiting to reconnect"],
   [
-    { state: "backoff", reason: "no handshake within 1 s" },
+    { state: "backoff", reason: "no handshake within 1 s", isUnresponsive: true },
     "unreachable for 2 s: no handshake within 1 s: its host",
   ],
   [

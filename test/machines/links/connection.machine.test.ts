@@ -73,6 +73,10 @@ describe("connecting", () => {
     expect(connection.after(t.handshakeTimeoutMs - 1)).toEqual([]);
     expect(connection.after(1)).toEqual([{ type: "dropStream" }]);
     expect(connection.context.reason).toBe("no handshake within 4 s");
+    expect(connection.context.isUnresponsive).toBe(true);
+    connection.after(connection.context.retryDelayMs);
+    connection.send({ type: "stream.closed", reason: "connection refused" });
+    expect(connection.context.isUnresponsive).toBe(false);
   });
 });
 
