@@ -172,6 +172,7 @@ class MessageCodec implements Codec {
     return message;
   }
 
+  /** `writer` runs back to front, so the last field is written first, and the length last. */
   write(writer: Writer, message: Fields): void {
     const end = writer.length;
     this.writeFields(writer, message);
