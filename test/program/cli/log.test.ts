@@ -1,5 +1,6 @@
 /** The details and filters of `balsa log`. */
 import { expect, test } from "bun:test";
+import { toForwardRange } from "../../../src/program/cli/commands/log";
 import { fakeResponse } from "../../client/fake-network";
 import { TestCli } from "./command-line";
 
@@ -111,4 +112,14 @@ test("contradictory options are refused", async () => {
   const cli = new TestCli();
   expect((await cli.run(["log", "a", "--prefix", "b"])).code).toBe(2);
   expect((await cli.run(["log", "--from", "2", "--before", "3"])).code).toBe(2);
+});
+
+test.each([
+  [undefined, { from: 11, limit: 20 }],
+  [99, { from: 11, limit: 20 }],
+  [9, { from: 5, limit: 5 }],
+  [3, { from: 3, limit: 1 }],
+])("reading entries 5 to 30 backward from %p reads %j forward", (from, range) => {
+  const oldest = { commit_index: 30, items: [{ index: 5 }] };
+  expect(toForwardRange({ from, limit: 20 }, oldest)).toEqual(range);
 });

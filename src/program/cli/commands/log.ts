@@ -69,18 +69,28 @@ export function addLog(program: CommandUnknownOpts, run: Run): void {
   ]);
 }
 
+/**
+ * Converts a backward search to a forward one. `oldest` is a page with the node's first entry. For
+ * example, if the node has entries 5 to 30, `{ from: 9, limit: 20 }` gives `{ from: 5, limit: 5 }`.
+ */
+export function toForwardRange(
+  { from, limit }: Search,
+  oldest: LogPage,
+): { readonly from: number; readonly limit: number } {
+  const { commit_index, items } = oldest;
+  const last = Math.min(from ?? commit_index, commit_index);
+  const first = Math.min(items[0]?.index ?? commit_index + 1, from ?? Infinity);
+  const start = Math.max(first, last - limit + 1);
+  if (from === undefined) return { from: start, limit };
+  return { from: start, limit: Math.min(limit, Math.max(1, last - start + 1)) };
+}
+
 /** Reads forwards, which nodes of every release can do. */
 async function printEntries(context: Context, search: Search, isWide = false): Promise<undefined> {
   const { client, signal } = context;
-  let { from, limit } = search;
-  if (search.reverse) {
-    const { commit_index, items } = await client.log({ limit: 1, signal });
-    const last = Math.min(from ?? commit_index, commit_index);
-    const first = Math.min(items[0]?.index ?? commit_index + 1, from ?? Infinity);
-    const start = Math.max(first, last - limit + 1);
-    if (from !== undefined) limit = Math.min(limit, Math.max(1, last - start + 1));
-    from = start;
-  }
+  const { from, limit } = search.reverse
+    ? toForwardRange(search, await client.log({ limit: 1, signal }))
+    : search;
   const page = await searchLog(client, { from, limit, signal });
   const wantsDetails = isWide || context.terminal.isInteractive;
   await printResult(context, page, () =>
