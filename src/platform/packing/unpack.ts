@@ -160,6 +160,8 @@ async function chooseMember(
     else if (findPacking(start)?.list) packed.push(member);
     else if (findPacking(start)) unreadable.push(member);
   }
+  // A single backup would be chosen silently, so a packed one beside it must be found. Without a
+  // backup, every packed member is a candidate anyway. With several, the choice already fails.
   if (backups.length === 1) {
     for (const member of packed) if (await mayHoldBackup(member)) backups.push(member);
     backups.push(...unreadable.filter(({ name }) => BACKUP_NAME.test(name)));
