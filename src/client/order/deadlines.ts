@@ -54,7 +54,8 @@ export function waitForCaller<Result>(
     };
     const startTimer = (delayMsMax: number): (() => void) => {
       const delayMs = Math.max(0, Math.min(delayMsMax, deadline.endsAtMs - timers.nowMs()));
-      return afterRunning(timers, delayMs, [deadline], onDue, true);
+      const limitsCaller = true;
+      return afterRunning(timers, delayMs, [deadline], onDue, limitsCaller);
     };
     const onDue = () => {
       if (deadline.endsAtMs - timers.nowMs() < 1) return fail(timedOutBeforeWrite(name));
