@@ -39,6 +39,10 @@ export function formatBytes(bytes: number): string {
   return `${Number((bytes / 1024 ** power).toFixed(1))} ${BYTE_UNITS[power]}`;
 }
 
+/** Truncates text to `length` UTF-16 units, including the ellipsis. Leaves no lone surrogate. */
+export const truncate = (text: string, length: number): string =>
+  text.length > length ? `${text.slice(0, length - 1).toWellFormed()}…` : text;
+
 /** Quotes an argument of a suggested command, if a shell would otherwise change it. */
 export const quoteForShell = (word: string): string =>
   /^[\w./-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`;

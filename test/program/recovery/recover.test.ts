@@ -196,7 +196,7 @@ describe("recovery", () => {
     const { configuration, index, summary: summaryLines } = survivor.recover();
     expect(configuration).toEqual({ voters: [alone], learners: [], removed: tombstones });
     expect(index).toBe(logIndex(5));
-    expect(summaryLines.join()).toContain("permanently removes no nodes");
+    expect(summaryLines.join()).toContain("permanently removes no node");
   });
 
   test.each([

@@ -1,5 +1,6 @@
 /** The `log` command, which prints committed entries of the Raft log. */
 import type { CommandUnknownOpts } from "@commander-js/extra-typings";
+import { truncate } from "../../../base/wording";
 import type { Client, LogItem, LogOptions, LogPage } from "../../../client/index";
 import {
   canSearch,
@@ -168,9 +169,6 @@ const NO_EFFECT: Readonly<Record<NonNullable<LogItem["reason"]>, string>> = {
   idempotency_mismatch: "idempotency key used before",
 };
 
-const cut = (text: string, length: number): string =>
-  text.length > length ? `${text.slice(0, length - 1).toWellFormed()}…` : text;
-
 function formatCommand({ command, reason, took_effect }: LogItem, shown = command): string {
   if (took_effect === null) return `${shown} (effect unknown)`;
   return reason === null ? shown : `${shown} (${NO_EFFECT[reason]})`;
@@ -196,9 +194,9 @@ const STABLE_COLUMNS: readonly Column<LogItem>[] = [
 const CONTENT: readonly Column<LogItem>[] = [
   {
     heading: "COMMAND",
-    cell: (item) => formatCommand(item, cut(item.command, COMMAND_LENGTH_MAX)),
+    cell: (item) => formatCommand(item, truncate(item.command, COMMAND_LENGTH_MAX)),
   },
-  { heading: "VALUE", cell: (item) => cut(formatValue(item), VALUE_LENGTH_MAX) },
+  { heading: "VALUE", cell: (item) => truncate(formatValue(item), VALUE_LENGTH_MAX) },
 ];
 const FACTS: readonly Column<LogItem>[] = [
   {

@@ -2,6 +2,7 @@
 
 import type { CommandUnknownOpts } from "@commander-js/extra-typings";
 import { escapeControlsInLines } from "../../../base/control-characters";
+import { truncate } from "../../../base/wording";
 import {
   BalsaError,
   type DeadLetter,
@@ -211,8 +212,7 @@ async function show(context: Context, name: string): Promise<undefined> {
   );
 }
 
-const shorten = (text: string): string =>
-  text.length <= CELL_LENGTH_MAX ? text : `${text.slice(0, CELL_LENGTH_MAX - 1).toWellFormed()}…`;
+const shorten = (text: string): string => truncate(text, CELL_LENGTH_MAX);
 
 const deadColumns = (nowMs: number): readonly Column<DeadLetter>[] => [
   { heading: "ID", cell: ({ id }) => id },

@@ -1,9 +1,11 @@
 /** Shows key changes as they happen. */
+
 import { useSignal } from "@preact/signals";
 import { useEffect, useRef } from "preact/hooks";
+import { truncate } from "../../../base/wording";
 import { readablePrefixes } from "../../../client/admin/own-rights";
 import type { KeyChange } from "../../../client/index";
-import { formatCount, keyTitle, truncate } from "../view/formats";
+import { formatCount, keyTitle } from "../view/formats";
 import { describeReadLimit } from "../view/rights";
 import { keyHash } from "../view/route";
 import { formatPreview } from "../view/values";

@@ -1,8 +1,10 @@
 /** Asks for confirmation, and then deletes all keys of a folder. */
+
 import type { Signal } from "@preact/signals";
+import { truncate } from "../../../base/wording";
 import type { ClientError } from "../../../client/index";
 import { attempt } from "../live/clients";
-import { escapeInvisible, formatCount, truncate } from "../view/formats";
+import { escapeInvisible, formatCount } from "../view/formats";
 import { Confirmation } from "./confirmation";
 import { usePage } from "./page-context";
 import { useRead } from "./use-read";

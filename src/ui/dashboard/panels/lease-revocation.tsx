@@ -1,8 +1,10 @@
 /** Asks for confirmation, and then revokes a lease. */
+
 import type { Signal } from "@preact/signals";
+import { truncate } from "../../../base/wording";
 import type { ClientError, LeaseStatus } from "../../../client/index";
 import { attempt } from "../live/clients";
-import { formatNameList, keyTitle, truncate } from "../view/formats";
+import { formatNameList, keyTitle } from "../view/formats";
 import { Confirmation } from "./confirmation";
 import { usePage } from "./page-context";
 

@@ -2,6 +2,7 @@
 
 import { useSignal } from "@preact/signals";
 import { useEffect, useRef } from "preact/hooks";
+import { truncate } from "../../../base/wording";
 import type { Client, LogItem, LogOptions, LogPage } from "../../../client/index";
 import {
   canSearch,
@@ -13,7 +14,7 @@ import {
 } from "../../../client/overview/log-entries";
 import { nowMs } from "../live/clock";
 import { nodeName } from "../live/node-names";
-import { escapeInvisible, formatCount, truncate } from "../view/formats";
+import { escapeInvisible, formatCount } from "../view/formats";
 import { effectNote, formatEntryTime } from "../view/log";
 import { formatPreview } from "../view/values";
 import { usePage } from "./page-context";

@@ -2,10 +2,11 @@
 
 import { useSignal } from "@preact/signals";
 import { useEffect } from "preact/hooks";
+import { truncate } from "../../../base/wording";
 import { outdated, useFreshness } from "../live/freshness";
 import { nodeName } from "../live/node-names";
 import { token } from "../live/session";
-import { formatDuration, truncate } from "../view/formats";
+import { formatDuration } from "../view/formats";
 import { VIEWS } from "../view/route";
 import { headline, withoutAges } from "../view/sentences";
 import { AccountsPanel } from "./accounts-panel";

@@ -1,6 +1,8 @@
 /** Shows the job queues, and the workers and dead letters of one of them. */
+
 import { useSignal } from "@preact/signals";
 import { useRef } from "preact/hooks";
+import { truncate } from "../../../base/wording";
 import { mayChange } from "../../../client/admin/own-rights";
 import type { ClientError, DeadLetter } from "../../../client/index";
 import { findQueues } from "../../../client/overview/find-queues";
@@ -12,7 +14,7 @@ import {
 } from "../../../client/overview/queue-status";
 import { attempt } from "../live/clients";
 import { nowMs, wallMs } from "../live/clock";
-import { escapeInvisible, formatCount, formatDuration, truncate } from "../view/formats";
+import { escapeInvisible, formatCount, formatDuration } from "../view/formats";
 import { describeReadLimit } from "../view/rights";
 import { formatPreview } from "../view/values";
 import { isRepeatedClick } from "./clicks";

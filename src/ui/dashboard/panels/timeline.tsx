@@ -3,9 +3,10 @@
 import { useSignal } from "@preact/signals";
 import type { ComponentChildren } from "preact";
 import { useCallback, useMemo, useRef } from "preact/hooks";
+import { truncate } from "../../../base/wording";
 import type { Transition } from "../../../client/index";
 import { machineTitle, namedReason, nodeName } from "../live/node-names";
-import { formatClockTime, truncate } from "../view/formats";
+import { formatClockTime } from "../view/formats";
 import {
   clip,
   filterByMachine,

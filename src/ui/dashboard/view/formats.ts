@@ -59,10 +59,6 @@ export function formatClockTime(wallMs: number, timeZone?: string): string {
   return format.format(wallMs);
 }
 
-/** Truncates text to `length` characters, including the ellipsis. */
-export const truncate = (text: string, length: number): string =>
-  text.length <= length ? text : `${text.slice(0, length - 1)}…`;
-
 /** Control characters, line breaks, invisible spaces and marks that change the text direction. */
 const INVISIBLE = /[\p{Cc}\p{Zl}\p{Zp}\u200b\u200e\u200f\u202a-\u202e\u2066-\u2069\ufeff]/gu;
 const ESCAPES: Readonly<Record<string, string>> = { "\n": "\\n", "\r": "\\r", "\t": "\\t" };

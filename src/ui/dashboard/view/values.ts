@@ -1,7 +1,9 @@
 /** Converts values between the API and the editor. */
+
 import { JsonText } from "../../../base/json/parts";
 import { messageOf } from "../../../base/thrown";
-import { escapeInvisible, formatBytes, truncate } from "./formats";
+import { truncate } from "../../../base/wording";
+import { escapeInvisible, formatBytes } from "./formats";
 
 /** How the editor's text becomes a value. */
 export type ValueForm = "text" | "json";

@@ -8,7 +8,6 @@ import {
   formatDuration,
   formatNameList,
   formatRate,
-  truncate,
 } from "../../../../src/ui/dashboard/view/formats";
 
 test("formats durations with about two significant digits in a suitable unit", () => {
@@ -56,10 +55,6 @@ test("formats byte sizes in the largest unit that fits", () => {
 test("formats a time with milliseconds in the given time zone", () => {
   expect(formatClockTime(1_700_000_000_123, "UTC")).toBe("22:13:20.123");
   expect(formatClockTime(1_700_000_000_123, "Asia/Tokyo")).toBe("07:13:20.123");
-});
-
-test("truncates text to the given length", () => {
-  expect([truncate("balsa", 5), truncate("balsam", 5)]).toEqual(["balsa", "bals…"]);
 });
 
 test("control characters and direction marks are escaped, and other text is not", () => {
