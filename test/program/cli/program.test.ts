@@ -279,6 +279,20 @@ describe("arguments that are not UTF-8", () => {
 });
 
 describe("help", () => {
+  test("lists the commands in groups", async () => {
+    const { out } = await new TestCli().run(["--help"]);
+    const groups = out.split("\n\n").filter((part) => /^ {2}[a-z]/m.test(part));
+    const names = groups.map((group) => group.match(/^\S.*|(?<=^ {2})[a-z]+/gm).join(" "));
+    expect(names).toEqual([
+      expect.stringMatching(/^Keys: get .* watch$/),
+      "Coordination: lease lock elect queue",
+      expect.stringMatching(/^Cluster: status .* report$/),
+      expect.stringMatching(/^Data and recovery: export .* restore recover$/),
+      "Running nodes: serve dev playground certs",
+      "Other commands: completion help",
+    ]);
+  });
+
   test("exists for the program and each command, with examples", async () => {
     const cli = new TestCli();
     const { code, out } = await cli.run(["--help"]);
