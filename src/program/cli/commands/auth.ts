@@ -167,7 +167,7 @@ const formatPrefixes = (prefixes: readonly string[]): string =>
 
 const COLUMNS: readonly Column<Account>[] = [
   { heading: "NAME", cell: ({ name }) => formatName(name) },
-  { heading: "SHOWS", cell: ({ proof }) => proof },
+  { heading: "METHOD", cell: ({ proof }) => proof },
   { heading: "EXPIRES", cell: ({ expires_at }) => expires_at ?? "-" },
   { heading: "CLUSTER", cell: ({ cluster }) => cluster },
   { heading: "READS", cell: ({ read }) => formatPrefixes(read) },
