@@ -24,6 +24,7 @@ describe("two nodes", () => {
         reason: null,
         aliveMs: 0,
         hasInbound: true,
+        isUnresponsive: false,
         refusal: null,
         roundTrips: expect.any(Histogram),
         roundTripMs: null,
