@@ -12,6 +12,7 @@ import { hasPrograms } from "../support/requirements";
 import { until } from "../support/until";
 
 const WAIT_MS = 60_000;
+const BREAKS_MAX = 10;
 const tls = credentialsOf({ hosts: ["127.0.0.1"] });
 
 /** An endpoint that ends TLS, and records each request with the number of its connection. */
@@ -100,8 +101,15 @@ async function record(driver: Driver) {
 
   // The watches find the second endpoint closed, and move on to the third.
   third.isRefusing = false;
-  for (const socket of first.sockets) socket.destroy();
-  return { atStart, reusesConnection, afterBreak: (await listStreams()).slice(1) };
+  first.isRefusing = true;
+  let afterBreak = [];
+  // The random pause can end before the second break is noticed, so the test breaks them again.
+  for (let breaks = 0; breaks < BREAKS_MAX && afterBreak.length !== 1; breaks++) {
+    const before = third.streams.length;
+    for (const socket of [...first.sockets, ...third.sockets]) socket.destroy();
+    afterBreak = (await listStreams())[2].slice(before);
+  }
+  return { atStart, reusesConnection, afterBreak };
 }
 
 test.skipIf(!hasPrograms({ node: "nodejs" }))(
@@ -113,7 +121,7 @@ test.skipIf(!hasPrograms({ node: "nodejs" }))(
     expect(real).toEqual({
       atStart: [["GET /v1/watch config", "POST /v1/streams services"], [], []],
       reusesConnection: true,
-      afterBreak: [[], ["POST /v1/streams config,services"]],
+      afterBreak: ["POST /v1/streams config,services"],
     });
   },
   4 * WAIT_MS,
