@@ -17,7 +17,7 @@ const workStartsOnExpiredLease: Mutant = {
   bug: "The renewal after a wait is trusted however long it has taken.",
   source: "ours, up to 0.11.0",
   caughtBy: [HOLDER_NOTIFIED],
-  firstSeed: 36,
+  firstSeed: 46,
   patches: (countCall) => {
     let isStarting = false;
     return [
