@@ -130,9 +130,9 @@ export class S3Client {
   async #sendOnce(request: S3Request): Promise<S3Response> {
     const { body = null, method } = request;
     const url = this.#toUrl(request);
-    const exchange = new Exchange(url, this.#stallMs, this.#signal);
-    const { signal } = exchange;
-    const sent = exchange.step(
+    const timed = new TimedRequest(url, this.#stallMs, this.#signal);
+    const { signal } = timed;
+    const sent = timed.step(
       // A redirect would send the session token and the backup to another host.
       this.#sign(request, url).then((headers) =>
         fetchOutside(url, { body, headers, method, redirect: "manual", signal }),
@@ -143,7 +143,7 @@ export class S3Client {
       ? trackRequest(`the S3 server ${url.origin}`, "no backups are stored", sent)
       : sent);
     const { headers, ok, status } = received;
-    const response = { headers, ok, status, chunks: exchange.readBody(received) };
+    const response = { headers, ok, status, chunks: timed.readBody(received) };
     if (ok) return response;
     throw this.#toError(request, response, await readText(response));
   }
@@ -214,7 +214,7 @@ function hasEndOf(root: string, xml: string): boolean {
 }
 
 /** One request and its response. Each step has a timeout, so a slow transfer may take any time. */
-class Exchange {
+class TimedRequest {
   /** Closes the connection. */
   readonly signal: AbortSignal;
   readonly #closed = new AbortController();

@@ -77,6 +77,7 @@ async function* keepAlive(
   signal.addEventListener("abort", () => stopWaiting());
   try {
     const received = renewEach().finally(() => responses.end());
+    // After an abort, nothing awaits it.
     received.catch(() => {});
     for await (const response of responses) {
       if (signal.aborted) return;

@@ -1,5 +1,6 @@
 /** Lists the keys of a prefix at the revisions that a rollback compares. */
 import type { KeyValue } from "../../../client/index";
+import { keyId } from "../../../client/keys/state-watch";
 import { LIST_ITEMS_MAX } from "../../../model/limits";
 import { type Context, createOutageReporter } from "../context";
 
@@ -50,7 +51,7 @@ export async function* listVersions(context: Context, span: Span): AsyncGenerato
       to: to.take(first),
       from: fromVersion,
       current: current ? current.take(first) : fromVersion,
-      isWrittenSince: current !== null && written.has(identityOf(first.item)),
+      isWrittenSince: current !== null && written.has(keyId(first.item)),
     };
   }
 }
@@ -67,15 +68,12 @@ async function findLaterWrites(context: Context, span: Span): Promise<ReadonlySe
   const onLost = isJson ? undefined : createOutageReporter(context, "the rollback").onLost;
   const changes = client.watch({ prefix, from: fromRevision + 1, progress: true, onLost, signal });
   for await (const { events, revision } of changes) {
-    if (revision <= currentRevision) for (const event of events) written.add(identityOf(event));
+    if (revision <= currentRevision) for (const event of events) written.add(keyId(event));
     if (revision >= currentRevision) break;
   }
   signal.throwIfAborted();
   return written;
 }
-
-const identityOf = ({ key, key_encoding }: Pick<KeyValue, "key" | "key_encoding">): string =>
-  `${key_encoding}:${key}`;
 
 /** The keys at one revision, read a page at a time. */
 class Listing {
