@@ -4,7 +4,7 @@ import { preflightHeaders, urlPath } from "./origins";
 import { pathNotFound } from "./problem";
 import type { Replies } from "./replies";
 
-interface Route {
+export interface Route {
   readonly method: string;
   /** The path pattern, with parameters written as `:name`. */
   readonly path: string;
@@ -18,23 +18,6 @@ export class FallbackHandler {
   /** Call this once all routes are registered. */
   setRoutes(routes: readonly Route[]): void {
     this.routes = routes;
-  }
-
-  /**
-   * Escapes the slashes in the path's key, so that a route matches. Returns null if the path has no
-   * such key.
-   */
-  withKeyEscaped(request: Request): Request | null {
-    const path = urlPath(request.url);
-    const { path: pattern = "" } =
-      this.routes.find((route) => KEY_PARAMETER.test(route.path) && hasPrefix(route.path, path)) ??
-      {};
-    const start = fixedPrefix(pattern).length;
-    if (!path.includes("/", start) || pattern === "") return null;
-    const key = path.slice(start).replaceAll("/", "%2F");
-    const query = request.url.slice(request.url.indexOf(path) + path.length);
-    const { origin } = new URL(request.url, "http://localhost");
-    return new Request(`${origin}${path.slice(0, start)}${key}${query}`, request);
   }
 
   respond(request: Request): Response {
@@ -64,13 +47,6 @@ export class FallbackHandler {
     return methods.length === 0 ? null : [...methods.flat(), "OPTIONS"].join(", ");
   }
 }
-
-/** Matches routes that end in a user-defined key or name. */
-const KEY_PARAMETER = /:(?:key|name)$/;
-const fixedPrefix = (pattern: string): string => pattern.replace(KEY_PARAMETER, "");
-
-/** Whether `path` starts with the part of `pattern` before its key parameter. */
-const hasPrefix = (pattern: string, path: string): boolean => path.startsWith(fixedPrefix(pattern));
 
 const withHead = ({ method }: Route): readonly string[] =>
   method === "GET" ? ["GET", "HEAD"] : [method];
