@@ -1,8 +1,8 @@
 /**
- * Runs test commands one after another, each with a time limit and a log. See
- * docs/internals/testing.md.
+ * Runs test commands, each with a time limit and a log. See docs/internals/testing.md.
  *
  * - `release [FILTER...] [--restart] [--list]` is `npm run test:release`.
+ * - `search`, with the same arguments, is `npm run test:search`.
  * - `ci [FILTER...] [--list]` is what `.ci/run` runs after `npm test`. With `--quick-log PATH` and
  *   `--quick-exit-code N`, the report includes the result of that command.
  *
@@ -14,7 +14,7 @@ import { join } from "node:path";
 import { parseArgs } from "node:util";
 import { Journal } from "./run-tests/journal";
 import { tryLock } from "./run-tests/lock";
-import { CI_SEED, ciSteps, QUICK_TESTS, releaseSteps } from "./run-tests/plans";
+import { CI_SEED, ciSteps, QUICK_TESTS, releaseSteps, searchSteps } from "./run-tests/plans";
 import { summarize } from "./run-tests/report";
 import { resultOf } from "./run-tests/result";
 import { runSteps } from "./run-tests/run-steps";
@@ -39,7 +39,8 @@ const [mode, ...filters] = positionals;
 
 /** Prints a usage error and exits. */
 function exitWithUsage(reason: string): never {
-  console.error(`${reason}\nusage: npm run test:release -- [FILTER...] [--restart] [--list]`);
+  const script = mode === "search" ? "test:search" : "test:release";
+  console.error(`${reason}\nusage: npm run ${script} -- [FILTER...] [--restart] [--list]`);
   process.exit(2);
 }
 
@@ -55,12 +56,13 @@ function planCi() {
   return { journal: new Journal(folder, CI_SEED), steps: ciSteps(root), isSameTree: () => true };
 }
 
-function planRelease() {
+/** The release check and the search share a folder, and thus a lock: each needs the machine. */
+function planResumable() {
   const tree = identifyTree(root);
   const freshSeed = 10_000_000 + Math.floor(Math.random() * 2_000_000_000);
   const folder = claim(join(RUNS, tree + identifySettings(process.env)));
   const journal = new Journal(folder, freshSeed);
-  const steps = releaseSteps(root, journal.seed);
+  const steps = mode === "search" ? searchSteps(root, journal.seed) : releaseSteps(root);
   return { journal, steps, isSameTree: () => identifyTree(root) === tree };
 }
 
@@ -72,8 +74,10 @@ function readQuickResults() {
   return [resultOf(QUICK_TESTS, exit, readFileSync(log, "utf8"))];
 }
 
-if (mode !== "ci" && mode !== "release") exitWithUsage("the mode must be ci or release");
-const { isSameTree, journal, steps } = mode === "ci" ? planCi() : planRelease();
+if (mode !== "ci" && mode !== "release" && mode !== "search") {
+  exitWithUsage("the mode must be ci, release or search");
+}
+const { isSameTree, journal, steps } = mode === "ci" ? planCi() : planResumable();
 const unmatched = filters.find((filter) => selectSteps(steps, [filter]).length === 0);
 if (unmatched !== undefined) exitWithUsage(`no step matches ${unmatched}`);
 const selected = selectSteps(steps, filters);

@@ -1,6 +1,7 @@
-/** The steps of CI and of the release check. */
+/** The steps of CI, of the release check and of the search. */
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
+import { lanesOf } from "./lanes";
 import type { Step } from "./step";
 import { bunTestArguments, KUBERNETES } from "./test-files";
 import { listFiles } from "./working-tree";
@@ -125,12 +126,22 @@ function nativeSteps(root: string, from: number): readonly Step[] {
   ];
 }
 
-/** Returns every test of the project, and simulations that start at `firstSeed`. */
-export function releaseSteps(root: string, firstSeed: number): readonly Step[] {
+/** Returns every test of the project that runs from source. */
+export function releaseSteps(root: string): readonly Step[] {
+  const files = separateTestFiles(root).map((path) => ({
+    ...testFile(path),
+    lanes: lanesOf(path),
+  }));
+  const withLanes = (count: number) => files.filter(({ lanes = [] }) => lanes.length === count);
+  // The files that need the first lane start early, so that both lanes finish together.
+  const ordered = [...withLanes(1), ...withLanes(2), ...withLanes(0)];
+  return [CHECKS, QUICK_TESTS, SWEEP_TESTS, ...ordered, KUBERNETES_TESTS];
+}
+
+/** Returns simulations that start at `firstSeed`, and the tests of the native compiler's output. */
+export function searchSteps(root: string, firstSeed: number): readonly Step[] {
   const seeds = Array.from({ length: SEED_BATCHES }, (_, batch) =>
     seedBatch(firstSeed + batch * SEEDS_PER_BATCH),
   );
-  const files = separateTestFiles(root).map(testFile);
-  const native = nativeSteps(root, firstSeed + SEED_BATCHES * SEEDS_PER_BATCH);
-  return [CHECKS, QUICK_TESTS, SWEEP_TESTS, ...files, KUBERNETES_TESTS, ...seeds, ...native];
+  return [...seeds, ...nativeSteps(root, firstSeed + SEED_BATCHES * SEEDS_PER_BATCH)];
 }

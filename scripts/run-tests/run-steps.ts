@@ -1,10 +1,10 @@
-/** Runs steps one after another, so that tests of real processes have the machine to themselves. */
+/** Runs steps in their order: two at a time if they have lanes, and otherwise alone. */
 import { delimiter, join } from "node:path";
 import type { Journal } from "./journal";
 import { runInGroup } from "./process-group";
 import { formatResult } from "./report";
 import { type Result, resultOf } from "./result";
-import type { Step } from "./step";
+import { LANES, type Lane, type Step } from "./step";
 
 export interface RunOptions {
   readonly root: string;
@@ -20,13 +20,14 @@ export interface RunOptions {
 const LOG_LINES_MAX = 200;
 
 /** Returns null if the step was interrupted before anything failed. */
-async function runStep(step: Step, options: RunOptions): Promise<Result | null> {
+async function runStep(step: Step, lane: Lane | null, options: RunOptions): Promise<Result | null> {
   const { journal, root, signal } = options;
   journal.forget(step);
   const env = {
     ...process.env,
     PATH: [join(root, "node_modules/.bin"), process.env.PATH].join(delimiter),
     TEST_SEED: `${journal.seed}`,
+    TEST_LANE: lane?.toString(),
     // With this variable, the golden traces are rewritten and cannot differ.
     UPDATE_TRACES: undefined,
   };
@@ -46,6 +47,23 @@ function printFailure(step: Step, isEarlier: boolean, { journal, print }: RunOpt
   print(`  replay: TEST_SEED=${journal.seed} ${command}`);
 }
 
+/** Splits the steps wherever they change between running alone and running in lanes. */
+function splitIntoStages(steps: readonly Step[]): readonly Step[][] {
+  const stages: Step[][] = [];
+  for (const step of steps) {
+    const stage = stages.at(-1);
+    if (step.lanes !== undefined && stage?.[0]?.lanes !== undefined) stage.push(step);
+    else stages.push([step]);
+  }
+  return stages;
+}
+
+/** Removes and returns the first waiting step that may run in the lane. */
+function takeStep(waiting: Step[], lane: Lane): Step | undefined {
+  const index = waiting.findIndex(({ lanes = LANES }) => lanes.includes(lane));
+  return index === -1 ? undefined : waiting.splice(index, 1)[0];
+}
+
 /**
  * Returns the results of the steps that have finished, in this run or in an earlier one. A step
  * with a result never runs again, and a failure does not stop the steps after it.
@@ -53,23 +71,33 @@ function printFailure(step: Step, isEarlier: boolean, { journal, print }: RunOpt
 export async function runSteps(steps: readonly Step[], options: RunOptions): Promise<Result[]> {
   const { isSameTree, journal, print, signal } = options;
   const results: Result[] = [];
-  for (const [index, step] of steps.entries()) {
-    if (signal.aborted) break;
+  let started = 0;
+  let hasTreeChanged = false;
+
+  async function runAndRecord(step: Step, lane: Lane): Promise<void> {
     const earlier = journal.resultOf(step);
-    print(`[${index + 1}/${steps.length}] ${step.name}`);
-    const result = earlier ?? (await runStep(step, options));
-    if (result === null) break;
-    const hasTreeChanged = earlier === null && !isSameTree();
-    if (result.failure !== null || !hasTreeChanged) {
-      journal.record(step, result);
-      results.push(result);
-      print(`  ${formatResult(result)}${earlier === null ? "" : ", in an earlier run"}`);
-      if (result.failure !== null) printFailure(step, earlier !== null, options);
-    }
-    if (hasTreeChanged) {
-      print("  stopping, because the working tree has changed during the run");
-      break;
+    print(`[${++started}/${steps.length}] ${step.name}`);
+    const result = earlier ?? (await runStep(step, step.lanes ? lane : null, options));
+    if (result === null) return;
+    hasTreeChanged ||= earlier === null && !isSameTree();
+    if (hasTreeChanged && result.failure === null) return;
+    journal.record(step, result);
+    results.push(result);
+    print(`  ${step.name}: ${formatResult(result)}${earlier ? ", in an earlier run" : ""}`);
+    if (result.failure !== null) printFailure(step, earlier !== null, options);
+  }
+
+  async function runLane(waiting: Step[], lane: Lane): Promise<void> {
+    while (!signal.aborted && !hasTreeChanged) {
+      const step = takeStep(waiting, lane);
+      if (step === undefined) return;
+      await runAndRecord(step, lane);
     }
   }
+
+  for (const stage of splitIntoStages(steps)) {
+    await Promise.all(LANES.map((lane) => runLane(stage, lane)));
+  }
+  if (hasTreeChanged) print("stopped, because the working tree has changed during the run");
   return results;
 }

@@ -1,3 +1,7 @@
+/** A lane runs one step at a time. Its number reaches the step as `TEST_LANE`. */
+export const LANES = [1, 2] as const;
+export type Lane = (typeof LANES)[number];
+
 /** One command of a test run. */
 export interface Step {
   /** Unique within a run. For a test file, it is the file's path. */
@@ -9,6 +13,8 @@ export interface Step {
    */
   readonly kind: "tests" | "requiredTests" | "command";
   readonly timeoutMs: number;
+  /** The lanes in which it may run beside another step. Without them, it runs alone. */
+  readonly lanes?: readonly Lane[] | undefined;
   /** The exit code with which the command reports that the machine lacks a requirement. */
   readonly skipExitCode?: number;
 }

@@ -4,8 +4,15 @@ import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { Journal } from "../../scripts/run-tests/journal";
+import { RUN_ALONE, RUN_IN_FIRST_LANE } from "../../scripts/run-tests/lanes";
 import { tryLock } from "../../scripts/run-tests/lock";
-import { CI_SEED, ciSteps, guaranteeTests, releaseSteps } from "../../scripts/run-tests/plans";
+import {
+  CI_SEED,
+  ciSteps,
+  guaranteeTests,
+  releaseSteps,
+  searchSteps,
+} from "../../scripts/run-tests/plans";
 import { summarize } from "../../scripts/run-tests/report";
 import { type RunOptions, runSteps } from "../../scripts/run-tests/run-steps";
 import { type Step, selectSteps } from "../../scripts/run-tests/step";
@@ -141,6 +148,53 @@ describe("the report", () => {
   });
 });
 
+describe("lanes", () => {
+  const inLanes = (name: string, script: string, lanes = [1, 2]) => shell(name, script, { lanes });
+  const waitFor = (file: string) => `until [ -e ${file} ]; do sleep 0.01; done`;
+
+  test("run two steps at a time, and the other steps alone", async () => {
+    const log = (name: string) => `echo ${name} $TEST_LANE >> ran`;
+    const { isPassed } = await run([
+      shell("before", log("before")),
+      inLanes("a", `${waitFor("c-ran")}; ${log("a")}`, [1]),
+      inLanes("b", log("b"), [1]),
+      inLanes("c", `${log("c")}; : > c-ran`),
+      shell("after", log("after")),
+    ]);
+    expect([isPassed, read("ran")]).toEqual([true, "before\nc 2\na 1\nb 1\nafter\n"]);
+  });
+
+  test("both stop at an interruption, and both steps run again", async () => {
+    const steps = [
+      inLanes("a", "[ -e ready ] || { : > a-runs; exec sleep 600; }"),
+      inLanes("b", `[ -e ready ] || { ${waitFor("a-runs")}; : > ready; exec sleep 600; }`),
+    ];
+    expect((await runAndInterrupt(steps)).text).toContain("steps that did not finish: 2");
+    expect((await run(steps)).text).toEndWith("\n2 passed, 0 failed");
+  });
+
+  test("record no success that overlapped a change, even if it was undone", async () => {
+    const steps = [inLanes("a", "true"), inLanes("b", waitFor("undone")), inLanes("c", ": > c")];
+    const isSameTree = () => {
+      const isUndone = existsSync(join(root, "undone"));
+      write("undone", "");
+      return isUndone;
+    };
+    expect((await run(steps, { isSameTree })).text).toContain("steps that did not finish: 3");
+    expect(existsSync(join(root, "c"))).toBe(false);
+  });
+
+  test("get separate ports", async () => {
+    const ports = join(projectRoot, "test/cluster/harness/ports.ts");
+    const program = `import { freeDevPort, freePort } from "${ports}";
+      const some = Array.from({ length: 50 }, () => [freePort(), freeDevPort() + 1_005]);
+      await Bun.write(process.env.TEST_LANE, JSON.stringify(some.flat()));`;
+    const command = [process.execPath, "-e", program];
+    await run([1, 2].map((lane) => shell(`${lane}`, "", { command, lanes: [lane] })));
+    expect(Math.max(...JSON.parse(read("1")))).toBeLessThan(Math.min(...JSON.parse(read("2"))));
+  });
+});
+
 describe("resuming", () => {
   test("keeps results, logs and the seed, and runs only unfinished steps", async () => {
     const steps = [
@@ -249,15 +303,25 @@ describe("the plans", () => {
   });
 
   const isCheckout = requires(existsSync(join(projectRoot, ".git")), "not a Git checkout");
-  test.if(isCheckout)("only the release check tests the native binary", () => {
+  test.if(isCheckout)("only the search tests the native binary", () => {
     const ci = ciSteps(projectRoot);
-    expect(selectSteps(ci, ["native", "mixed-kinds"])).toEqual([]);
-    const [files, seeds] = selectSteps(releaseSteps(projectRoot, 1), ["native/"]);
+    const others = [...ci, ...releaseSteps(projectRoot)];
+    expect(selectSteps(others, ["native/", "mixed-kinds"])).toEqual([]);
+    const [files, seeds] = selectSteps(searchSteps(projectRoot, 1), ["native/"]);
     for (const { name } of selectSteps(ci, ["test/cluster"])) expect(files.command).toContain(name);
     // Bun ignores a missing test file if it finds the others.
     const paths = files.command.slice(1);
     expect(paths.filter((path) => !existsSync(join(projectRoot, path)))).toEqual([]);
     expect(seeds.command.join(" ")).toEndWith("--seeds 200 --from 1001 --compare-native");
+  });
+
+  test.if(isCheckout)("the lists of lanes name only existing steps", () => {
+    const steps = releaseSteps(projectRoot);
+    const alone = selectSteps(steps, ["test/cluster/"]).filter(({ lanes }) => !lanes);
+    expect(alone.map(({ name }) => name)).toEqual(RUN_ALONE);
+    for (const prefix of RUN_IN_FIRST_LANE) {
+      expect(selectSteps(steps, [prefix]).map(({ lanes }) => lanes)).toContainEqual([1]);
+    }
   });
 
   test("a guarantee without a test is an error", () => {
@@ -290,7 +354,7 @@ describe("the plans", () => {
     for (const path of [...separate, ...others]) write(path, "");
     write("docs/learn/guarantees.md", "| 1 | Durability. | `one` |");
     await git("init");
-    const steps = selectSteps(releaseSteps(root, 1), [".ts"]);
+    const steps = selectSteps(releaseSteps(root), [".ts"]);
     expect(steps.map(({ name }) => name)).toEqual(separate);
   });
 });

@@ -1,8 +1,10 @@
 /** Free ports for nodes. */
 
+/** A port is checked but not held, so each lane of the release check has its own half. */
+const LANE = process.env.TEST_LANE;
 /** Below the kernel's ephemeral port range, so that no outgoing connection takes a port first. */
-const PORT_MIN = 20_000;
-const PORT_MAX = 32_000;
+const PORT_MIN = LANE === "2" ? 26_000 : 20_000;
+const PORT_MAX = LANE === "1" ? 26_000 : 32_000;
 const TRIES_MAX = 1_000;
 
 const handedOut = new Set<number>();
@@ -23,7 +25,7 @@ const isFree = (port: number) => {
 export function freeDevPort(): number {
   const port = freePort();
   const all = [0, 1, 2, 3, 4, 5].flatMap((above) => [port + above, port + above + 1_000]);
-  return all.every(isFree) ? port : freeDevPort();
+  return all.every((each) => each < PORT_MAX && isFree(each)) ? port : freeDevPort();
 }
 
 /** Returns an unused port. It never returns the same port twice. */
