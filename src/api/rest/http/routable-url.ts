@@ -14,26 +14,17 @@ export function keyPrefixesOf(routes: readonly Route[]): readonly string[] {
   return [...new Set(paths.map((path) => path.replace(KEY_PARAMETER, "")))];
 }
 
-/**
- * Returns a URL that Elysia can route, or null if the given one needs no change.
- *
- * - A route parameter matches one segment, so the slashes in a key are escaped.
- * - Elysia would route `http://kv/get/metrics` to `/metrics`, because the host is short. The same
- *   applies to HTTP/1.0 requests without `Host`, whose URL is only a path.
- */
+/** Returns a rewritten URL, with which to dispatch the request again, or null if it needs none. */
 export function routableUrl(url: string, keyPrefixes: readonly string[]): string | null {
   const start = pathStart(url);
   if (start < 0) return null;
+  // Elysia would route `http://kv/get/metrics` to `/metrics`, because the host is short. The same
+  // applies to HTTP/1.0 requests without `Host`, whose URL is only a path.
+  if (start < ROUTED_PATH_START_MIN) return `http://localhost${url.slice(start)}`;
   const path = urlPath(url);
-  const escaped = escapeKey(path, keyPrefixes);
-  const isHostShort = start < ROUTED_PATH_START_MIN;
-  if (escaped === path && !isHostShort) return null;
-  const origin = isHostShort ? "http://localhost" : url.slice(0, start);
-  return `${origin}${escaped}${url.slice(start + path.length)}`;
-}
-
-function escapeKey(path: string, keyPrefixes: readonly string[]): string {
   const prefix = keyPrefixes.find((each) => path.startsWith(each));
-  if (prefix === undefined || !path.includes("/", prefix.length)) return path;
-  return prefix + path.slice(prefix.length).replaceAll("/", "%2F");
+  if (prefix === undefined || !path.includes("/", prefix.length)) return null;
+  // A route parameter matches only one segment.
+  const key = path.slice(prefix.length).replaceAll("/", "%2F");
+  return `${url.slice(0, start)}${prefix}${key}${url.slice(start + path.length)}`;
 }
