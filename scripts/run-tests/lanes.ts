@@ -15,6 +15,7 @@ export const RUN_ALONE: readonly string[] = [
   "faults/incident-reports",
   "faults/large-restart",
   "faults/large-transactions",
+  "faults/leader-priority",
   "faults/lease-grace",
   "faults/lock-command",
   "faults/locks",
@@ -24,6 +25,7 @@ export const RUN_ALONE: readonly string[] = [
   "faults/members-under-load",
   "faults/revoked-rights",
   "faults/secure-fleet",
+  "faults/snapshot-install",
   "faults/snapshot-latency",
   "faults/snapshot-on-request",
   "faults/stalled-disk",
@@ -35,7 +37,8 @@ export const RUN_IN_FIRST_LANE: readonly string[] = [
   // These rebuild `dist`.
   "test/cluster/install/",
   "test/cluster/faults/watches.test.ts",
-  // etcd's tests use fixed ports, which are in the first lane's range.
+  // These use fixed ports. Those of etcd's tests are in the first lane's range.
+  "test/cluster/etcd/python-clients.test.ts",
   "test/cluster/etcd/suite/",
 ];
 

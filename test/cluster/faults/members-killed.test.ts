@@ -5,7 +5,7 @@ import { hasPrograms } from "../../support/requirements";
 import { seededRandom } from "../../support/seeded-random";
 import { EVENT_MS_MAX } from "../../support/timeouts";
 import { sameContents } from "../harness/bulk";
-import { type Cluster, withCluster } from "../harness/cluster";
+import { type Cluster, STEADY_LEADER, withCluster } from "../harness/cluster";
 import { eventually, pause } from "../harness/deadline";
 import { type DiskCall, killingAt, lastDiskOperations } from "../harness/failpoints";
 import { foundedWith } from "../harness/founding-data";
@@ -170,7 +170,7 @@ test("a leader killed while removing itself ends up removed or still a member", 
   }));
 
 test("a node removed while down is notified, even after log compaction", () =>
-  withCluster({}, async (cluster) => {
+  withCluster({ flags: STEADY_LEADER }, async (cluster) => {
     const leader = await cluster.leader();
     const [gone, via] = cluster.others(leader);
     if (!gone || !via) throw new Error("three nodes");
