@@ -65,9 +65,11 @@ async function playOn({ killLeader, name, ports }: Store): Promise<void> {
   }
 }
 
-test.skipIf(!hasPatroni)(
+test.concurrent.skipIf(!hasPatroni)(
   "PostgreSQL fails over, switches over, and does not notice that Balsa's leader dies",
   () => onBalsa(playOn),
 );
 
-test.skipIf(!hasPatroni || !hasEtcd)("Patroni passes the same test on etcd", () => onEtcd(playOn));
+test.concurrent.skipIf(!hasPatroni || !hasEtcd)("Patroni passes the same test on etcd", () =>
+  onEtcd(playOn),
+);

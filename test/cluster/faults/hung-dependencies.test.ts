@@ -121,42 +121,44 @@ const whileWriting = (cluster: Cluster, what: string, isMet: () => boolean | Pro
     return (await isMet()) || null;
   });
 
-test.if(canHang).each(ROWS)("a node outlasts %j that hang in %j", (names, calls, subject) =>
-  withNode(names.includes("s3"), async (rig) => {
-    const { cluster } = rig;
-    const dependencies = names.map((name) => DEPENDENCIES[name]);
-    const files = (suffix: string) => calls.map((call) => join(cluster.folder, call + suffix));
-    const hang = () => {
-      for (const file of files(".on")) writeFileSync(file, subject);
-    };
-    const countBlocked = () =>
-      Buffer.concat(files(".blocked").flatMap((f) => (existsSync(f) ? [readFileSync(f)] : [])))
-        .length;
+test.concurrent.if(canHang).each(ROWS)(
+  "a node outlasts %j that hang in %j",
+  (names, calls, subject) =>
+    withNode(names.includes("s3"), async (rig) => {
+      const { cluster } = rig;
+      const dependencies = names.map((name) => DEPENDENCIES[name]);
+      const files = (suffix: string) => calls.map((call) => join(cluster.folder, call + suffix));
+      const hang = () => {
+        for (const file of files(".on")) writeFileSync(file, subject);
+      };
+      const countBlocked = () =>
+        Buffer.concat(files(".blocked").flatMap((f) => (existsSync(f) ? [readFileSync(f)] : [])))
+          .length;
 
-    hang();
-    await whileWriting(cluster, "why to name the cause", async () => {
-      const says = await findingOf(cluster, "dependencies");
-      return dependencies.every(({ name }) => name.test(says));
-    });
-    expect(countBlocked()).toBe(names.length);
+      hang();
+      await whileWriting(cluster, "why to name the cause", async () => {
+        const says = await findingOf(cluster, "dependencies");
+        return dependencies.every(({ name }) => name.test(says));
+      });
+      expect(countBlocked()).toBe(names.length);
 
-    const before = dependencies.map(({ progress }) => progress(rig));
-    renewCertificate(cluster.folder);
-    for (const file of files(".on")) rmSync(file);
-    await whileWriting(cluster, "the work to resume", async () => {
-      const hasResumed = dependencies.every(({ progress }, at) => progress(rig) > before[at]);
-      return hasResumed && (await findingOf(cluster, "dependencies")) === "";
-    });
+      const before = dependencies.map(({ progress }) => progress(rig));
+      renewCertificate(cluster.folder);
+      for (const file of files(".on")) rmSync(file);
+      await whileWriting(cluster, "the work to resume", async () => {
+        const hasResumed = dependencies.every(({ progress }, at) => progress(rig) > before[at]);
+        return hasResumed && (await findingOf(cluster, "dependencies")) === "";
+      });
 
-    hang();
-    await whileWriting(
-      cluster,
-      "the calls to hang again",
-      () => countBlocked() >= 2 * names.length,
-    );
-    expect(await cluster.node(1).stop()).toBe(0);
-    expect(cluster.node(1).log()).toMatch(/ stopped\n$/);
-  }),
+      hang();
+      await whileWriting(
+        cluster,
+        "the calls to hang again",
+        () => countBlocked() >= 2 * names.length,
+      );
+      expect(await cluster.node(1).stop()).toBe(0);
+      expect(cluster.node(1).log()).toMatch(/ stopped\n$/);
+    }),
 );
 
 test.if(canHang)("why names an S3 server that accepts requests but does not respond", () =>

@@ -17,7 +17,7 @@ const KINDS = {
   "--id": { label: (id: number) => `${id}`, flag: "--cluster" },
 };
 
-describe.each(Object.keys(KINDS))("nodes with %s", (kind) => {
+describe.concurrent.each(Object.keys(KINDS))("nodes with %s", (kind) => {
   const { flag, label } = KINDS[kind];
   const voters = IDS.map(label).join("");
   const apiOf = (id: number, network: number) => `10.0.${network}.${id}:8080`;
