@@ -5,7 +5,7 @@ import { withCluster } from "./harness/cluster";
 import { eventually } from "./harness/deadline";
 
 /** Longer than the default, so that other load on the machine causes no election. */
-const flags = ["--election-timeout", "2s"];
+const flags = ["--election-timeout", "1s"];
 
 test("a write is readable on another node and survives a leader kill and restart", () =>
   withCluster({ flags }, async (cluster) => {

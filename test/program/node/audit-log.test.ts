@@ -29,7 +29,7 @@ test("keeps every line of a burst that exceeds the buffer", async () => {
   expect(actionsIn(readFileSync(path, "utf8"))).toEqual(actions);
 });
 
-test("drops the lines that exceed the buffer while a write is stalled, and resumes", async () => {
+test.concurrent("drops the lines that exceed the buffer while a write is stalled, and resumes", async () => {
   const path = join(folder, "pipe");
   await Bun.$`mkfifo ${path}`;
   const reader = openSync(path, constants.O_RDONLY | constants.O_NONBLOCK);
@@ -54,7 +54,7 @@ test("drops the lines that exceed the buffer while a write is stalled, and resum
   expect(actionsIn(text)).toEqual(["stalled", "a0", "a1", "a2", "a3", "resumed"]);
 });
 
-test("a flush waits for a write until it counts as stalled", async () => {
+test.concurrent("a flush waits for a write until it counts as stalled", async () => {
   const path = join(folder, "unread");
   await Bun.$`mkfifo ${path}`;
   const reader = openSync(path, constants.O_RDONLY | constants.O_NONBLOCK);

@@ -1,5 +1,5 @@
 /** Requests to S3, against a server in this process. */
-import { afterEach, expect, test } from "bun:test";
+import { afterAll, expect, test } from "bun:test";
 import { createHash } from "node:crypto";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -13,7 +13,7 @@ import { credentialsOf } from "../../support/certificates";
 import { runProgram } from "../../support/run-program";
 
 const servers: Bun.Server<undefined>[] = [];
-afterEach(() => Promise.all(servers.splice(0).map((server) => server.stop(true))));
+afterAll(() => Promise.all(servers.map((server) => server.stop(true))));
 
 function serve(
   respond: (request: Request, url: URL) => Response | Promise<Response>,
@@ -324,7 +324,7 @@ const stalled = (start: string, status = 200) =>
     status,
   });
 
-test.each([
+test.concurrent.each([
   ["verify", "before the headers", () => new Promise<Response>(() => {})],
   ["verify", "in a download", () => stalled("BALSA")],
   ["verify", "in an error", () => stalled("<Error>", 403)],
@@ -337,7 +337,7 @@ test.each([
   expect(await child.exited).toBe(1);
 });
 
-test("a download may take longer than its timeout while it makes progress", async () => {
+test.concurrent("a download may take longer than its timeout while it makes progress", async () => {
   const [stallMs, pieces] = [1000, 60];
   const { variables } = serve(() => {
     async function* trickle() {
