@@ -26,41 +26,48 @@ const RUNS = join(root, ".test-runs");
 /** The exit code of a shell after Ctrl-C. */
 const INTERRUPTED = 130;
 
-const { positionals, values } = parseArgs({
-  allowPositionals: true,
-  options: {
-    list: { type: "boolean", default: false },
-    restart: { type: "boolean", default: false },
-    "quick-log": { type: "string" },
-    "quick-exit-code": { type: "string" },
-  },
-});
-const [mode, ...filters] = positionals;
-
 /** Prints a usage error and exits. */
 function exitWithUsage(reason: string): never {
-  const script = mode === "search" ? "test:search" : "test:release";
+  const script = Bun.argv[2] === "search" ? "test:search" : "test:release";
   console.error(`${reason}\nusage: npm run ${script} -- [FILTER...] [--restart] [--list]`);
   process.exit(2);
 }
 
-/** Exits if another run uses the folder. Listing the steps does not disturb a run. */
-function claim(folder: string): string {
-  const refusal = values.list ? null : tryLock(`${folder}.lock`);
-  return refusal === null ? folder : exitWithUsage(refusal);
+function readArguments() {
+  try {
+    return parseArgs({
+      allowPositionals: true,
+      options: {
+        list: { type: "boolean", default: false },
+        restart: { type: "boolean", default: false },
+        "quick-log": { type: "string" },
+        "quick-exit-code": { type: "string" },
+      },
+    });
+  } catch (error) {
+    return exitWithUsage(error instanceof Error ? error.message : String(error));
+  }
+}
+
+const { positionals, values } = readArguments();
+const [mode, ...filters] = positionals;
+
+/** Exits if any other run uses this checkout. Listing the steps does not disturb a run. */
+function claimCheckout(): void {
+  const refusal = values.list ? null : tryLock(join(RUNS, "run.lock"));
+  if (refusal !== null) exitWithUsage(refusal);
 }
 
 function planCi() {
-  const folder = claim(join(RUNS, "ci"));
+  const folder = join(RUNS, "ci");
   if (!values.list) rmSync(folder, { recursive: true, force: true });
   return { journal: new Journal(folder, CI_SEED), steps: ciSteps(root), isSameTree: () => true };
 }
 
-/** The release check and the search share a folder, and thus a lock: each needs the machine. */
 function planResumable() {
   const tree = identifyTree(root);
   const freshSeed = 10_000_000 + Math.floor(Math.random() * 2_000_000_000);
-  const folder = claim(join(RUNS, tree + identifySettings(process.env)));
+  const folder = join(RUNS, tree + identifySettings(process.env));
   const journal = new Journal(folder, freshSeed);
   const steps = mode === "search" ? searchSteps(root, journal.seed) : releaseSteps(root);
   return { journal, steps, isSameTree: () => identifyTree(root) === tree };
@@ -77,6 +84,7 @@ function readQuickResults() {
 if (mode !== "ci" && mode !== "release" && mode !== "search") {
   exitWithUsage("the mode must be ci, release or search");
 }
+claimCheckout();
 const { isSameTree, journal, steps } = mode === "ci" ? planCi() : planResumable();
 const unmatched = filters.find((filter) => selectSteps(steps, [filter]).length === 0);
 if (unmatched !== undefined) exitWithUsage(`no step matches ${unmatched}`);

@@ -9,6 +9,20 @@ function writeAtomically(path: string, value: unknown): void {
   renameSync(`${path}.tmp`, path);
 }
 
+/** Throws an error that names the file if it is damaged, for example by a power cut. */
+function readChecked<Value>(path: string, isValid: (value: Value | null) => boolean): Value {
+  try {
+    const value = JSON.parse(readFileSync(path, "utf8"));
+    if (isValid(value)) return value;
+  } catch (error) {
+    if (!(error instanceof SyntaxError)) throw error;
+  }
+  throw new Error(`${path} is damaged: delete it, and run the command again`);
+}
+
+const isResult = (value: Result | null): boolean =>
+  [value?.passed, value?.failed, value?.skipped].every(Number.isInteger);
+
 export class Journal {
   readonly seed: number;
 
@@ -20,7 +34,7 @@ export class Journal {
     mkdirSync(folder, { recursive: true });
     const path = join(folder, "seed.json");
     if (!existsSync(path)) writeAtomically(path, newSeed);
-    this.seed = JSON.parse(readFileSync(path, "utf8"));
+    this.seed = readChecked<number>(path, Number.isInteger);
   }
 
   logPath(step: Step): string {
@@ -34,7 +48,7 @@ export class Journal {
   /** Returns null if the step must still run. A failure counts even if its step did not finish. */
   resultOf(step: Step): Result | null {
     const path = this.#path(step, "json");
-    if (existsSync(path)) return JSON.parse(readFileSync(path, "utf8"));
+    if (existsSync(path)) return readChecked(path, isResult);
     return resultOfInterrupted(step, this.readLog(step));
   }
 

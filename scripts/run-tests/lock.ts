@@ -1,4 +1,4 @@
-/** Keeps two runs from writing the same logs and results. */
+/** Keeps two runs from sharing logs, builds and ports. */
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
 

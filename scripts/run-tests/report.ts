@@ -20,7 +20,7 @@ function listSlowest(results: readonly Result[]): readonly string[] {
     .sort((a, b) => b.seconds - a.seconds)
     .slice(0, SLOWEST_STEPS_MAX)
     .map(({ name, seconds }) => `${`${seconds}`.padStart(5)} s  ${name}`);
-  return section(`Slowest steps, of ${totalSeconds} s in total:`, lines);
+  return section(`Slowest steps (all steps add up to ${totalSeconds} s):`, lines);
 }
 
 /** These are no failure, because the seeds of one run can miss a rare mark by chance. */

@@ -71,11 +71,13 @@ function takeStep(waiting: Step[], lane: Lane): Step | undefined {
 export async function runSteps(steps: readonly Step[], options: RunOptions): Promise<Result[]> {
   const { isSameTree, journal, print, signal } = options;
   const results: Result[] = [];
+  // A damaged result ends the run here, while no lane has a process that would be left behind.
+  const earlierResults = new Map(steps.map((step) => [step, journal.resultOf(step)]));
   let started = 0;
   let hasTreeChanged = false;
 
   async function runAndRecord(step: Step, lane: Lane): Promise<void> {
-    const earlier = journal.resultOf(step);
+    const earlier = earlierResults.get(step) ?? null;
     print(`[${++started}/${steps.length}] ${step.name}`);
     const result = earlier ?? (await runStep(step, step.lanes ? lane : null, options));
     if (result === null) return;
@@ -99,5 +101,6 @@ export async function runSteps(steps: readonly Step[], options: RunOptions): Pro
     await Promise.all(LANES.map((lane) => runLane(stage, lane)));
   }
   if (hasTreeChanged) print("stopped, because the working tree has changed during the run");
+  else if (signal.aborted) print("interrupted");
   return results;
 }

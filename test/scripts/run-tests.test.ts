@@ -129,7 +129,7 @@ describe("the report", () => {
       journal.record(step, { ...journal.resultOf(step), seconds: at + 1 });
     }
     const { text } = await run(steps);
-    expect(text).toContain("of 66 s in total:\n     11 s  step-11\n     10 s  step-10\n");
+    expect(text).toContain("add up to 66 s):\n     11 s  step-11\n     10 s  step-10\n");
     expect(text).toEndWith(" 2 s  step-2\n\n11 passed, 0 failed");
   });
 
@@ -220,6 +220,13 @@ describe("resuming", () => {
     expect((await run(steps, { isSameTree: () => false })).isPassed).toBe(false);
     expect((await run(steps)).isPassed).toBe(true);
     expect(read("ran")).toBe("a\na\nb\n");
+  });
+
+  test.each(["", "{}"])("names a damaged result (%j) before any step starts", async (text) => {
+    write("run/b.json", text);
+    const running = run([shell("a", ": > ran"), shell("b", "true")]);
+    await expect(running).rejects.toThrow("b.json is damaged");
+    expect(existsSync(join(root, "ran"))).toBe(false);
   });
 
   test("distinguishes the variables that affect tests", () => {
@@ -359,9 +366,10 @@ describe("the plans", () => {
   });
 });
 
-test("the command line fails for a filter that matches no step", async () => {
+test("the command line fails for an unknown option, or a filter that matches no step", async () => {
   const command = [process.execPath, "scripts/run-tests.ts", "ci", "--list"];
   const list = (filter: string) => runProgram([...command, filter], { cwd: projectRoot });
   expect(await list("check")).toMatchObject({ exitCode: 0, stdout: "check\n" });
   expect(await list("no-such-step")).toMatchObject({ exitCode: 2, stdout: "" });
+  expect(await list("--help")).toMatchObject({ exitCode: 2, stdout: "" });
 });
