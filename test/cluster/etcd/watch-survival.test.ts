@@ -102,7 +102,7 @@ async function enableAuth({ ports }: Store): Promise<readonly string[]> {
   return login;
 }
 
-test.concurrent.skipIf(!isPossible).each(["without", "with"])(
+test.skipIf(!isPossible).each(["without", "with"])(
   "etcdctl watch %s a password survives faults at least as often as on etcd",
   async (password) => {
     const survivors = { Balsa: {}, etcd: {} };
