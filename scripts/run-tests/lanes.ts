@@ -3,6 +3,7 @@ import type { Step } from "./step";
 
 /** These bound a latency or forbid an election, so a busy neighbor could fail them. */
 export const RUN_ALONE: readonly string[] = [
+  "etcd/watch-survival",
   "faults/batch-streams",
   "faults/call-flood",
   "faults/client-recovery",

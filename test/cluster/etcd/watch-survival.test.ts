@@ -45,10 +45,12 @@ const etcdctl = (ports: readonly number[], words: readonly string[]) => [
 
 class Watcher {
   output = "";
-  readonly process: Bun.Subprocess<"ignore", "pipe", "ignore">;
+  readonly process: Bun.Subprocess<"ignore", "pipe", "pipe">;
+  readonly errors: Promise<string>;
 
   constructor(command: string[]) {
-    this.process = Bun.spawn(command, { stdio: ["ignore", "pipe", "ignore"] });
+    this.process = Bun.spawn(command, { stdio: ["ignore", "pipe", "pipe"] });
+    this.errors = this.process.stderr.text();
     void this.#read();
   }
 
@@ -86,6 +88,11 @@ async function countSurvivors(store: Store, fault: string, login: readonly strin
   } finally {
     for (const { process } of watchers) process.kill();
     await Promise.all(watchers.map(({ process }) => process.exited));
+    for (const { errors, output, process } of watchers) {
+      if (output.includes(`after the ${fault}`)) continue;
+      const state = process.exitCode === null ? "stalled" : "exited";
+      console.log(`On ${store.name}, a watch ${state}: ${(await errors).slice(-300)}`);
+    }
   }
 }
 
