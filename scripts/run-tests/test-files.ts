@@ -9,8 +9,8 @@ const ENDING = /(\.slow)?\.test\.tsx?$/;
 
 /**
  * Returns the arguments that make Bun run these files, even those that bunfig.toml ignores. The
- * limit for each test and hook is that of `test:etcd` and `test:install`. Tests that mostly wait are
- * concurrent, but each starts a cluster, so few run at once.
+ * limit for each test and hook is that of `test:etcd` and `test:install`. Tests that mostly wait
+ * are concurrent, but each starts a cluster, so few run at once.
  */
 export const bunTestArguments = (paths: readonly string[]): readonly string[] => [
   "test",

@@ -29,7 +29,7 @@ test("keeps every line of a burst that exceeds the buffer", async () => {
   expect(actionsIn(readFileSync(path, "utf8"))).toEqual(actions);
 });
 
-test.concurrent("drops the lines that exceed the buffer while a write is stalled, and resumes", async () => {
+test.concurrent("drops lines beyond the buffer during a stalled write, and resumes", async () => {
   const path = join(folder, "pipe");
   await Bun.$`mkfifo ${path}`;
   const reader = openSync(path, constants.O_RDONLY | constants.O_NONBLOCK);
