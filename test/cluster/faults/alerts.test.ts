@@ -211,7 +211,7 @@ describe.skipIf(!hasPrometheus)("Prometheus", () => {
         cause() {
           transfers = repeat(async () => {
             await pause(200);
-            const node = cluster.inTurn();
+            const [node] = cluster.others(await cluster.leader());
             const body = { to: node.id };
             await cluster.withClient(node, (client) =>
               client.members("POST", "transfer-leadership", { body }),
