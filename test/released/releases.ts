@@ -16,6 +16,7 @@ export const RELEASES = [
   "00b3146",
   "9db5eb1",
   "4766290",
+  "4f4e4f4",
 ] as const;
 export type Release = (typeof RELEASES)[number];
 

@@ -1,6 +1,6 @@
 /**
  * Nodes compare state hashes, and a node whose hash differs from the majority's stops. A rolling
- * upgrade therefore needs the hashes of the previous release. The code of 4766290 computes the
+ * upgrade therefore needs the hashes of the previous release. The code of 4f4e4f4 computes the
  * expected values from the same archives: never update them from the current code.
  */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
@@ -111,6 +111,14 @@ const HASHES: Record<Release, Hashes> = {
     ],
     restored: "1000000245 ac737e8b42582f88 8babe5ff679d3f5d",
   },
+  "4f4e4f4": {
+    nodes: [
+      ["129 f06b533803f4cad7 0604f467e0283812", "249 81b267253c9e3dae acdf5c4af3683619"],
+      ["129 f06b533803f4cad7 0604f467e0283812", "249 81b267253c9e3dae acdf5c4af3683619"],
+      ["129 f06b533803f4cad7 0604f467e0283812", "246 48fac293ee1bbdff acdf5c4af3683619"],
+    ],
+    restored: "1000000246 26a7d82554b182de f877889db554745f",
+  },
 };
 /** The named clusters have no snapshot. `b` has replaced itself, and so has a new ID. */
 const NAMED_IDS = { a: 1, b: 4, c: 3 };
@@ -124,6 +132,7 @@ const NAMED_HASHES = [
   ["00b3146", "6 eff6a7671e258d15 7111842584f699c3"],
   ["9db5eb1", "6 eff6a7671e258d15 7111842584f699c3"],
   ["4766290", "6 eff6a7671e258d15 7111842584f699c3"],
+  ["4f4e4f4", "5 78d795f0e677f835 7111842584f699c3"],
 ] as const;
 
 const hashesOf = ({ projection }: OpenedStore): string =>
