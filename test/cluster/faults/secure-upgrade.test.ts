@@ -1,6 +1,11 @@
-/** Upgrades a cluster with TLS and accounts from the last release, and rolls it back. */
+/**
+ * Upgrades a cluster with TLS and accounts from the last release, and rolls it back. The current
+ * client and that of the release keep running throughout.
+ */
 import { expect, test } from "bun:test";
+import { once } from "node:events";
 import { rmSync } from "node:fs";
+import { join } from "node:path";
 import { createClient } from "../../../src/client";
 import { RELEASES } from "../../released/releases";
 import { credentialsOf } from "../../support/certificates";
@@ -27,10 +32,10 @@ function createCluster(version, etcdPorts) {
 }
 
 /** A target has the ports of one node, and the credentials for them. */
-function clientOf(targets) {
+function clientOf(targets, create = createClient) {
   const [{ tls, token }] = targets;
   const endpoints = targets.map(({ apiPort }) => `https://127.0.0.1:${apiPort}`);
-  return createClient({ ...tls, endpoints, token, timeoutMs: EVENT_MS_MAX });
+  return create({ ...tls, endpoints, token, timeoutMs: EVENT_MS_MAX });
 }
 
 const lockOverHttp = (targets, name, work) =>
@@ -120,6 +125,72 @@ function createWriter(targets, key) {
   };
 }
 
+/** Passes the changes of the counters to `onChange`, until `signal` is aborted. */
+const watchOverHttp = (client) => async (from, signal, onChange) => {
+  for await (const { events } of client.watch({ prefix: "count/", from, signal })) {
+    for (const { key, value } of events) onChange(key, value);
+  }
+};
+
+/** Resumes a broken watch on the next node, as etcd's clients do. */
+const watchOverGrpc = (targets) => async (from, signal, onChange) => {
+  const range = { key: Buffer.from("count/"), range_end: Buffer.from("count0") };
+  const cancellations = [];
+  let next = from;
+  const onResponse = ({ cancel_reason, canceled, events }) => {
+    if (canceled) cancellations.push(cancel_reason);
+    for (const { kv } of events) {
+      onChange(`${Buffer.from(kv.key)}`, Number(Buffer.from(kv.value)));
+      next = Number(kv.mod_revision) + 1;
+    }
+  };
+  const aborted = once(signal, "abort");
+  let streams = 0;
+  while (!signal.aborted) {
+    using connection = grpcClient(targets[streams++ % targets.length]);
+    const request = { create_request: { ...range, start_revision: next } };
+    const stream = connection.follow("Watch/Watch", [request], onResponse);
+    await Promise.race([stream.catch(() => pause(RETRYING.intervalMs)), aborted]);
+  }
+  expect(cancellations).toEqual([]);
+  expect(streams).toBeGreaterThan(targets.length);
+};
+
+/** Each watch must deliver every increment of `scenario` once, and in order. */
+async function whileWatching(client, watches, scenario) {
+  const { revision } = await client.set("watching", true);
+  const controller = new AbortController();
+  const failures = [];
+  const watchers = watches.map((watch) => {
+    const seen = {};
+    const onChange = (key, value) => {
+      seen[key] ??= [];
+      seen[key].push(value);
+    };
+    const ended = watch(revision, controller.signal, onChange).catch((error) => {
+      if (error !== controller.signal.reason) failures.push(error);
+    });
+    return { seen, ended };
+  });
+  try {
+    await scenario();
+    const counters = await Array.fromAsync(client.list({ prefix: "count/" }));
+    expect(counters).toHaveLength(WRITERS);
+    for (const { key, value } of counters) {
+      const expected = Array.from({ length: value }, (_, at) => at + 1);
+      for (const { seen } of watchers) {
+        await until(() => failures.length > 0 || seen[key]?.at(-1) === value, RETRYING);
+        expect(failures).toEqual([]);
+        expect(seen[key]).toEqual(expected);
+      }
+    }
+  } finally {
+    controller.abort();
+    await Promise.all(watchers.map(({ ended }) => ended));
+  }
+  expect(failures).toEqual([]);
+}
+
 /** Each restarted node must enforce the accounts, and then leads for a while. */
 async function restartAll(cluster, targets, version) {
   for (const [at, node] of cluster.nodes.entries()) {
@@ -137,29 +208,42 @@ async function restartAll(cluster, targets, version) {
   }
 }
 
-test.skipIf(!hasVersion(RELEASE))("writes, and locks on both ports, survive", async () => {
-  await using cleanup = new AsyncDisposableStack();
-  const released = checkOutVersion(RELEASE);
-  cleanup.defer(() => rmSync(released, { recursive: true, force: true }));
-  const etcdPorts = [freePort(), freePort(), freePort()];
-  const cluster = createCluster(released, etcdPorts);
-  cleanup.defer(() => cluster.dispose());
-  cluster.start();
-  const tls = credentialsOf({ name: "client", isServer: false });
-  const anonymous = cluster.nodes.map(({ apiPort }, at) => {
-    return { apiPort, etcdPort: etcdPorts[at], tls, token: "", called: new Set() };
-  });
-  await clientOf(anonymous).set("started", true);
-  const { administrator } = await clientOf(anonymous).accounts.enable();
-  const targets = anonymous.map((target) => ({ ...target, token: administrator.token }));
+test.skipIf(!hasVersion(RELEASE))(
+  "writes, and locks and watches on both ports, survive",
+  async () => {
+    await using cleanup = new AsyncDisposableStack();
+    const released = checkOutVersion(RELEASE);
+    cleanup.defer(() => rmSync(released, { recursive: true, force: true }));
+    const etcdPorts = [freePort(), freePort(), freePort()];
+    const cluster = createCluster(released, etcdPorts);
+    cleanup.defer(() => cluster.dispose());
+    cluster.start();
+    const tls = credentialsOf({ name: "client", isServer: false });
+    const anonymous = cluster.nodes.map(({ apiPort }, at) => {
+      return { apiPort, etcdPort: etcdPorts[at], tls, token: "", called: new Set() };
+    });
+    await clientOf(anonymous).set("started", true);
+    const { administrator } = await clientOf(anonymous).accounts.enable();
+    const targets = anonymous.map((target) => ({ ...target, token: administrator.token }));
 
-  await using application = await Application.start(clientOf(targets));
-  const writers = Array.from({ length: WRITERS }, (_, at) => createWriter(targets, `count/${at}`));
-  const upgradeAndRollBack = async () => {
-    // These locks are handed over by the new version, and the outer ones after the rollback.
-    await whileBothLocked(targets, "inner", () => restartAll(cluster, targets, undefined));
-    await restartAll(cluster, targets, released);
-  };
-  await whileBothLocked(targets, "outer", () => whileRepeating(writers, upgradeAndRollBack));
-  await application.verify();
-});
+    const client = clientOf(targets);
+    const releasedModule = await import(join(released, "src/client/index.ts"));
+    const releasedClient = clientOf(targets, releasedModule.createClient);
+    await using application = await Application.start(client);
+    await using releasedApplication = await Application.start(releasedClient, "released/");
+    const watches = [watchOverHttp(client), watchOverHttp(releasedClient), watchOverGrpc(targets)];
+    const writers = Array.from({ length: WRITERS }, (_, at) =>
+      createWriter(targets, `count/${at}`),
+    );
+    const upgradeAndRollBack = async () => {
+      // These locks are handed over by the new version, and the outer ones after the rollback.
+      await whileBothLocked(targets, "inner", () => restartAll(cluster, targets, undefined));
+      await restartAll(cluster, targets, released);
+    };
+    await whileWatching(client, watches, () =>
+      whileBothLocked(targets, "outer", () => whileRepeating(writers, upgradeAndRollBack)),
+    );
+    await application.verify();
+    await releasedApplication.verify();
+  },
+);

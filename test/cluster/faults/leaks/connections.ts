@@ -97,39 +97,42 @@ function findMethod(name: string) {
 
 const FRAME_HEADER_BYTES = 5;
 
-export function grpcClient({ called, etcdPort, tls, token }: Target): EtcdClient {
+export function grpcClient({ called, etcdPort, tls, token }: Target) {
   const session = connect(`https://127.0.0.1:${etcdPort}`, tls);
   // Each open call fails with the same error.
   session.on("error", () => {});
-  return {
-    [Symbol.dispose]: () => session.destroy(),
-    call: (name, ...requests) =>
-      new Promise((resolve, reject) => {
-        const { path, request, response } = findMethod(name);
-        called.add(`grpc ${path}`);
-        const headers = { "content-type": "application/grpc", "grpc-timeout": "1H", token };
-        const stream = session.request({ ":method": "POST", ":path": path, ...headers });
-        let received = Buffer.alloc(0);
-        let status = "the stream was closed";
-        for (const event of ["response", "trailers"])
-          stream.on(event, (fields) => (status = fields["grpc-message"] ?? status));
-        stream.on("error", reject).on("close", () => reject(new Error(`${name}: ${status}`)));
-        stream.on("data", (chunk: Buffer) => {
-          received = Buffer.concat([received, chunk]);
-          if (received.length < FRAME_HEADER_BYTES) return;
+  /** Passes each response to `onResponse`, and rejects when the stream is closed. */
+  const follow = (name: keyof Methods, requests: readonly unknown[], onResponse) =>
+    new Promise<never>((_, reject) => {
+      const { path, request, response } = findMethod(name);
+      called.add(`grpc ${path}`);
+      const headers = { "content-type": "application/grpc", "grpc-timeout": "1H", token };
+      const stream = session.request({ ":method": "POST", ":path": path, ...headers });
+      let received = Buffer.alloc(0);
+      let status = "the stream was closed";
+      for (const event of ["response", "trailers"])
+        stream.on(event, (fields) => (status = fields["grpc-message"] ?? status));
+      stream.on("error", reject).on("close", () => reject(new Error(`${name}: ${status}`)));
+      stream.on("data", (chunk: Buffer) => {
+        received = Buffer.concat([received, chunk]);
+        while (received.length >= FRAME_HEADER_BYTES) {
           const end = FRAME_HEADER_BYTES + received.readUInt32BE(1);
           if (received.length < end) return;
-          resolve(decode(response, received.subarray(FRAME_HEADER_BYTES, end)) as never);
-        });
-        for (const message of requests) {
-          const bytes = encode(request, message as never);
-          const frame = Buffer.concat([Buffer.alloc(FRAME_HEADER_BYTES), bytes]);
-          frame.writeUInt32BE(bytes.length, 1);
-          stream.write(frame);
+          onResponse(decode(response, received.subarray(FRAME_HEADER_BYTES, end)));
+          received = received.subarray(end);
         }
-        if (name !== "Watch/Watch") stream.end();
-      }),
-  };
+      });
+      for (const message of requests) {
+        const bytes = encode(request, message as never);
+        const frame = Buffer.concat([Buffer.alloc(FRAME_HEADER_BYTES), bytes]);
+        frame.writeUInt32BE(bytes.length, 1);
+        stream.write(frame);
+      }
+      if (name !== "Watch/Watch") stream.end();
+    });
+  const call: EtcdClient["call"] = (name, ...requests) =>
+    new Promise((resolve, reject) => follow(name, requests, resolve).catch(reject));
+  return { call, follow, [Symbol.dispose]: () => session.destroy() };
 }
 
 export function gatewayClient(target: Target): EtcdClient {
