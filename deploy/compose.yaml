@@ -11,7 +11,7 @@ x-environment: &environment
   BALSA_ENDPOINTS: 127.0.0.1:8080
 
 x-node: &node
-  image: ${IMAGE:-localhost/balsa:0.12.0}
+  image: ${IMAGE:-localhost/balsa:0.13.0}
   restart: unless-stopped
   init: true
   read_only: true
