@@ -1,5 +1,6 @@
 /** "Repair a restored queue" in upgrades.md, after the commands of 0.12.0 have restored it. */
 import { expect, test } from "bun:test";
+import { once } from "node:events";
 import { rmSync } from "node:fs";
 import { type Client, UnrecoverableError } from "../../../../src/client/index";
 import { runCode } from "../../../manual/example-runner";
@@ -17,24 +18,35 @@ const DUE = idsOf("due", 200);
 const LATER = idsOf("later", 500);
 const BYTES = new Uint8Array([255, 0]);
 
-/** Leaves a dead letter, and ready, due and delayed jobs. */
-async function fill(client: Client): Promise<void> {
+/** Leaves jobs in every state. Returns the worker of the active one. */
+async function fill(client: Client) {
   const queue = client.queue("mail");
   await queue.add("dead", { id: "dead" });
   const worker = await queue.work(() => Promise.reject(new UnrecoverableError("no such user")));
   await until(async () => (await queue.counts()).dead === 1, POLLING);
   await worker.close();
+  await queue.add("active", { id: "active" });
+  const stalled = await queue.work((_, signal) => once(signal, "abort"));
+  await until(async () => (await queue.counts()).active === 1, POLLING);
   await queue.add("ready", { id: "ready" });
   await queue.addMany(DUE.map((id) => ({ id, value: { id }, delayMs: 1 })));
   await queue.addMany(LATER.map((id) => ({ id, value: { id }, delayMs: HOUR_MS })));
+  return stalled;
+}
+
+/** Adds the damage that depends on the timing of workers: a job without a state, and two with two. */
+async function damage(client: Client): Promise<void> {
+  await client.set("mail/jobs/dropped", BYTES);
+  await client.set(`mail/dead/${LATER[1]}`, (await client.get("mail/dead/dead")).value);
+  await client.set(`mail/delayed/${"01".padEnd(24, "0")}/${LATER[2]}`, { attempts: 0 });
 }
 
 async function repair(operator: Operator, client: Client): Promise<string[]> {
   const steps = section("upgrades.md#Repair a restored queue");
-  await operator.run(steps.command("balsa export"));
   const logged: string[] = [];
   const log = (line: string) => logged.push(line);
   await runCode(client, steps.block("client.transact"), { console: { log } });
+  await operator.run(steps.command("balsa export"));
   return logged;
 }
 
@@ -54,24 +66,26 @@ test.skipIf(!hasVersion(RELEASE)).each(Object.keys(RESTORES))(
       const client = operator.client(...ENDPOINTS);
       const queue = client.queue("mail");
       const listDead = () => Array.fromAsync(queue.deadLetters.list());
-      await fill(client);
+      const stalled = await fill(client);
       const [letters, later] = [await listDead(), await queue.get(LATER[0])];
       await operator.run("balsa export mail/ > before.jsonl");
       const { revision } = await client.deletePrefix("mail/");
+      await stalled.close({ timeoutMs: 0 });
 
       const runs: [id: string, value: unknown][] = [];
       const work = () => queue.work(({ id, value }) => runs.push([id, value]), { concurrency: 4 });
       const first = await work();
       await operator.run(`${released}/src/balsa.sh ${RESTORES[method](revision - 1)}`);
+      await expect(repair(operator, client)).rejects.toThrow("a worker is still running");
       await first.close();
-      // How many jobs the worker has dropped depends on timing, so this one is always among them.
-      await client.set("mail/jobs/dropped", BYTES);
       expect(await listDead()).toEqual([]);
       expect(await queue.cancel(LATER[0])).toBe(false);
+      await damage(client);
 
       const logged = await repair(operator, client);
-      expect(logged).toContain("added dropped again");
-      console.log(`After ${method}, ${logged.length - 1} of ${DUE.length} due jobs had no state.`);
+      expect(logged).toContain("dropped is ready");
+      const lost = logged.filter((line) => line.startsWith("due/")).length;
+      console.log(`After ${method}, ${lost} of ${DUE.length} due jobs had no state.`);
       expect(await repair(operator, client)).toEqual([]);
       expect(await listDead()).toEqual(letters);
       expect(await queue.get(LATER[0])).toEqual(later);
@@ -80,7 +94,7 @@ test.skipIf(!hasVersion(RELEASE)).each(Object.keys(RESTORES))(
       const rest = { ready: 0, delayed: LATER.length, active: 0, dead: 1 };
       await until(async () => Bun.deepEquals(await queue.counts(), rest), POLLING);
       await second.close();
-      const values = { ready: "ready", dropped: BYTES };
+      const values = { ready: "ready", active: "active", dropped: BYTES };
       const expected = [...Object.entries(values), ...DUE.map((id) => [id, { id }])];
       expect(Object.fromEntries(runs)).toEqual(Object.fromEntries(expected));
       expect(runs).toHaveLength(expected.length);
