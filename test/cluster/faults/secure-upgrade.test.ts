@@ -135,10 +135,10 @@ const watchOverHttp = (client) => async (from, signal, onChange) => {
 /** Resumes a broken watch on the next node, as etcd's clients do. */
 const watchOverGrpc = (targets) => async (from, signal, onChange) => {
   const range = { key: Buffer.from("count/"), range_end: Buffer.from("count0") };
-  const cancellations = [];
+  const cancellation = Promise.withResolvers();
   let next = from;
   const onResponse = ({ cancel_reason, canceled, events }) => {
-    if (canceled) cancellations.push(cancel_reason);
+    if (canceled) cancellation.reject(new Error(`the watch was canceled: ${cancel_reason}`));
     for (const { kv } of events) {
       onChange(`${Buffer.from(kv.key)}`, Number(Buffer.from(kv.value)));
       next = Number(kv.mod_revision) + 1;
@@ -150,13 +150,19 @@ const watchOverGrpc = (targets) => async (from, signal, onChange) => {
     using connection = grpcClient(targets[streams++ % targets.length]);
     const request = { create_request: { ...range, start_revision: next } };
     const stream = connection.follow("Watch/Watch", [request], onResponse);
-    await Promise.race([stream.catch(() => pause(RETRYING.intervalMs)), aborted]);
+    await Promise.race([
+      stream.catch(() => pause(RETRYING.intervalMs)),
+      aborted,
+      cancellation.promise,
+    ]);
   }
-  expect(cancellations).toEqual([]);
   expect(streams).toBeGreaterThan(targets.length);
 };
 
-/** Each watch must deliver every increment of `scenario` once, and in order. */
+/**
+ * Each watch must deliver every increment once, and in order. That is checked after `scenario`, and
+ * whenever it calls its argument.
+ */
 async function whileWatching(client, watches, scenario) {
   const { revision } = await client.set("watching", true);
   const controller = new AbortController();
@@ -172,18 +178,20 @@ async function whileWatching(client, watches, scenario) {
     });
     return { seen, ended };
   });
-  try {
-    await scenario();
+  const expectCurrent = async () => {
     const counters = await Array.fromAsync(client.list({ prefix: "count/" }));
     expect(counters).toHaveLength(WRITERS);
     for (const { key, value } of counters) {
-      const expected = Array.from({ length: value }, (_, at) => at + 1);
       for (const { seen } of watchers) {
-        await until(() => failures.length > 0 || seen[key]?.at(-1) === value, RETRYING);
+        await until(() => failures.length > 0 || seen[key]?.at(-1) >= value, RETRYING);
         expect(failures).toEqual([]);
-        expect(seen[key]).toEqual(expected);
+        expect(seen[key]).toEqual(seen[key].map((_, at) => at + 1));
       }
     }
+  };
+  try {
+    await scenario(expectCurrent);
+    await expectCurrent();
   } finally {
     controller.abort();
     await Promise.all(watchers.map(({ ended }) => ended));
@@ -208,42 +216,41 @@ async function restartAll(cluster, targets, version) {
   }
 }
 
-test.skipIf(!hasVersion(RELEASE))(
-  "writes, and locks and watches on both ports, survive",
-  async () => {
-    await using cleanup = new AsyncDisposableStack();
-    const released = checkOutVersion(RELEASE);
-    cleanup.defer(() => rmSync(released, { recursive: true, force: true }));
-    const etcdPorts = [freePort(), freePort(), freePort()];
-    const cluster = createCluster(released, etcdPorts);
-    cleanup.defer(() => cluster.dispose());
-    cluster.start();
-    const tls = credentialsOf({ name: "client", isServer: false });
-    const anonymous = cluster.nodes.map(({ apiPort }, at) => {
-      return { apiPort, etcdPort: etcdPorts[at], tls, token: "", called: new Set() };
-    });
-    await clientOf(anonymous).set("started", true);
-    const { administrator } = await clientOf(anonymous).accounts.enable();
-    const targets = anonymous.map((target) => ({ ...target, token: administrator.token }));
+test.skipIf(!hasVersion(RELEASE))("writes, locks and watches survive", async () => {
+  await using cleanup = new AsyncDisposableStack();
+  const released = checkOutVersion(RELEASE);
+  cleanup.defer(() => rmSync(released, { recursive: true, force: true }));
+  const etcdPorts = [freePort(), freePort(), freePort()];
+  const cluster = createCluster(released, etcdPorts);
+  cleanup.defer(() => cluster.dispose());
+  cluster.start();
+  const tls = credentialsOf({ name: "client", isServer: false });
+  const anonymous = cluster.nodes.map(({ apiPort }, at) => {
+    return { apiPort, etcdPort: etcdPorts[at], tls, token: "", called: new Set() };
+  });
+  await clientOf(anonymous).set("started", true);
+  const { administrator } = await clientOf(anonymous).accounts.enable();
+  const targets = anonymous.map((target) => ({ ...target, token: administrator.token }));
 
-    const client = clientOf(targets);
-    const releasedModule = await import(join(released, "src/client/index.ts"));
-    const releasedClient = clientOf(targets, releasedModule.createClient);
-    await using application = await Application.start(client);
-    await using releasedApplication = await Application.start(releasedClient, "released/");
-    const watches = [watchOverHttp(client), watchOverHttp(releasedClient), watchOverGrpc(targets)];
-    const writers = Array.from({ length: WRITERS }, (_, at) =>
-      createWriter(targets, `count/${at}`),
-    );
-    const upgradeAndRollBack = async () => {
-      // These locks are handed over by the new version, and the outer ones after the rollback.
-      await whileBothLocked(targets, "inner", () => restartAll(cluster, targets, undefined));
-      await restartAll(cluster, targets, released);
-    };
-    await whileWatching(client, watches, () =>
-      whileBothLocked(targets, "outer", () => whileRepeating(writers, upgradeAndRollBack)),
-    );
-    await application.verify();
-    await releasedApplication.verify();
-  },
-);
+  const client = clientOf(targets);
+  const releasedModule = await import(join(released, "src/client/index.ts"));
+  const releasedClient = clientOf(targets, releasedModule.createClient);
+  await using application = await Application.start(client);
+  await using releasedApplication = await Application.start(releasedClient, "released/");
+  const watches = [watchOverHttp(client), watchOverHttp(releasedClient), watchOverGrpc(targets)];
+  const writers = Array.from({ length: WRITERS }, (_, at) => createWriter(targets, `count/${at}`));
+  const upgradeAndRollBack = async (expectCurrent) => {
+    // These locks are handed over by the new version, and the outer ones after the rollback.
+    await whileBothLocked(targets, "inner", () => restartAll(cluster, targets, undefined));
+    await expectCurrent();
+    await releasedApplication.progress();
+    await restartAll(cluster, targets, released);
+  };
+  await whileWatching(client, watches, (expectCurrent) =>
+    whileBothLocked(targets, "outer", () =>
+      whileRepeating(writers, () => upgradeAndRollBack(expectCurrent)),
+    ),
+  );
+  await application.verify();
+  await releasedApplication.verify();
+});
