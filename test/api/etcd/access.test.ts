@@ -34,6 +34,18 @@ test("reports whether authentication is on", async () => {
   expect((await call(AUTH_STATUS, {})).enabled).toBeTrue();
 });
 
+test("a node that is about to stop issues no token, but accepts the earlier ones", async () => {
+  const { node, send, signIn } = await guarded({ ann: { read: ["app/"] as Key[] } });
+  const context = await signIn("ann");
+  const before = await send(RANGE, context);
+  node.overrides.leaving = true;
+  await expect(signIn("ann")).rejects.toMatchObject({
+    code: STATUS.UNAVAILABLE,
+    message: "etcdserver: this member is stopping",
+  });
+  expect(await send(RANGE, context)).toEqual(before);
+});
+
 test("cancels an idle watch when its account is removed", async () => {
   const { calls, node, signIn } = await guarded({ ann: { read: ["app/"] as Key[] } });
   const context = await signIn("ann");
