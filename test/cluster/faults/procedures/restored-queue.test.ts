@@ -34,7 +34,7 @@ async function fill(client: Client) {
   return stalled;
 }
 
-/** Adds the damage that depends on the timing of workers: a job without a state, and two with two. */
+/** Adds the damage that depends on timing: a job without a state, and two with a second one. */
 async function damage(client: Client): Promise<void> {
   await client.set("mail/jobs/dropped", BYTES);
   await client.set(`mail/dead/${LATER[1]}`, (await client.get("mail/dead/dead")).value);
