@@ -34,16 +34,17 @@ test("reports whether authentication is on", async () => {
   expect((await call(AUTH_STATUS, {})).enabled).toBeTrue();
 });
 
-test("a node that is about to stop issues no token, but accepts the earlier ones", async () => {
-  const { node, send, signIn } = await guarded({ ann: { read: ["app/"] as Key[] } });
-  const context = await signIn("ann");
-  const before = await send(RANGE, context);
+test("a node that is about to stop refuses only a sign-in that requires a leader", async () => {
+  const { calls, node, signIn } = await guarded({ ann: {} });
+  const login = complete("AuthenticateRequest", { name: "ann", password: "secret" });
+  const context = { ...contextOf(), metadata: new Map([["hasleader", "true"]]) };
+  expect((await calls[AUTHENTICATE](login, context)).token).toBeString();
   node.overrides.leaving = true;
-  await expect(signIn("ann")).rejects.toMatchObject({
+  await expect(calls[AUTHENTICATE](login, context)).rejects.toMatchObject({
     code: STATUS.UNAVAILABLE,
     message: "etcdserver: this member is stopping",
   });
-  expect(await send(RANGE, context)).toEqual(before);
+  expect((await signIn("ann")).metadata.get("token")).toStartWith("balsa_session.");
 });
 
 test("cancels an idle watch when its account is removed", async () => {
