@@ -84,6 +84,7 @@ test.skipIf(!hasVersion(RELEASE)).each(Object.keys(RESTORES))(
 
       const logged = await repair(operator, client);
       expect(logged).toContain("dropped is ready");
+      expect(logged).toContain(`${LATER[1]} is no longer also dead`);
       const lost = logged.filter((line) => line.startsWith("due/")).length;
       console.log(`After ${method}, ${lost} of ${DUE.length} due jobs had no state.`);
       expect(await repair(operator, client)).toEqual([]);
