@@ -39,6 +39,11 @@ export class EarlierVersion {
 
   readonly runsOn = ({ id }: Pick<SimulatedNode, "id">): boolean => this.#nodes.has(id);
 
+  /** Whether the cluster refuses this node until an operator upgrades it. */
+  mustUpgrade(node: SimulatedNode): boolean {
+    return this.runsOn(node) && this.leftBehind.has(node.id);
+  }
+
   /** Upgrades a node at its next start. */
   upgrade(node: SimulatedNode): void {
     this.#nodes.delete(node.id);
