@@ -34,7 +34,7 @@ export async function watchByEtcd(watching: Watching, first: SimulatedNode): Pro
 
 interface OpenWatch {
   readonly check: WatchCheck;
-  /** The highest revision that the node had ever applied when the watch was requested. */
+  /** The node's floor when the watch was requested. */
   readonly floor: number;
   isCreated: boolean;
 }
@@ -79,7 +79,7 @@ class Stream {
   #create({ spans, wantsPrevious: prev_kv }: Watched, check: WatchCheck): void {
     const { host, run } = this.#watching;
     const watch_id = ++this.#lastId;
-    const floor = run.watchers.highestRevisionOf(this.#node);
+    const floor = run.watchers.floorOf(this.#node);
     this.#watches.set(watch_id, { check, floor, isCreated: false });
     const start_revision = check.next === null ? 0 : check.next + 1;
     const options = { watch_id, start_revision, prev_kv, fragment: host.random.chance(0.5) };
@@ -134,7 +134,8 @@ class Stream {
     else if (created) {
       watch.isCreated = true;
       // As in etcd, a watch of the present starts at the revision of its node, which may lag.
-      watch.check.onStarted(revisionIn(response) + 1, watch.floor);
+      const floor = Math.min(watch.floor, this.#watching.run.watchers.floorOf(this.#node));
+      watch.check.onStarted(revisionIn(response) + 1, floor);
     } else this.#checkEvents(watch.check, response);
   }
 

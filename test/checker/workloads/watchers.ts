@@ -13,6 +13,7 @@ import type { SimulatedProcess } from "../../../src/simulation/runtime/simulated
 import { WATCH_DELIVERY } from "../check-names";
 import { exchangeMs } from "../conditions";
 import { installs } from "../marks";
+import { AppliedFloors } from "../models/applied-floors";
 import { changeText } from "../models/txn-model";
 import { WatchCheck, type Watched } from "../models/watch-check";
 import type { Run } from "../run";
@@ -60,17 +61,14 @@ export class Watchers {
   readonly #run: Run;
   readonly #watchers: Watcher[] = [];
   readonly #checks: { readonly check: WatchCheck; readonly process?: SimulatedProcess }[] = [];
-  /** The highest index that each node has applied, in any of its processes. */
-  readonly #highestIndexes = new Map<SimulatedNode, number>();
+  readonly #floors = new AppliedFloors();
 
   constructor(run: Run) {
     this.#run = run;
   }
 
   readonly observer: ClusterObserver = {
-    onApplied: (node, { index }) => {
-      this.#highestIndexes.set(node, Math.max(index, this.#highestIndexes.get(node) ?? 0));
-    },
+    ...this.#floors.observer,
     onEnded: (node) => {
       for (const watcher of this.#watchers) watcher.onEnded(node);
     },
@@ -80,10 +78,10 @@ export class Watchers {
     },
   };
 
-  /** The highest revision that the node has applied, even if it has restarted since. */
-  highestRevisionOf(node: SimulatedNode): number {
-    const index = this.#highestIndexes.get(node);
-    return index === undefined ? 0 : (this.#run.order.model.expected(index)?.revision ?? 0);
+  /** The revision that the node must have once it has caught up, even after a restart. */
+  floorOf(node: SimulatedNode): number {
+    const index = this.#floors.indexOf(node);
+    return index === 0 ? 0 : (this.#run.order.model.expected(index)?.revision ?? 0);
   }
 
   add(node: SimulatedNode, options: WatcherOptions): void {
