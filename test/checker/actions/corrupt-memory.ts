@@ -36,8 +36,12 @@ export const corruptMemory: ActionKind<Params> = {
   },
 };
 
-/** Flips a bit in the last byte of a value. Returns false if the node has no such byte. */
+/**
+ * Flips a bit in the last byte of a value. Returns false if the node has no such byte, or is
+ * already corrupt: a second flip could undo the first.
+ */
 export function flipValue(run: Run, victim: SimulatedNode, key: Key, bit: number): boolean {
+  if (run.wrongCopies.has(victim)) return false;
   const memory = victim.running && memoryOf(victim.running.projection, key);
   if (memory === null || memory.end === memory.start) return false;
   const at = memory.end - 1;
