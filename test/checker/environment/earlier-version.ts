@@ -39,7 +39,7 @@ export class EarlierVersion {
 
   readonly runsOn = ({ id }: Pick<SimulatedNode, "id">): boolean => this.#nodes.has(id);
 
-  /** Whether the cluster refuses this node until an operator upgrades it. */
+  /** Whether the cluster may refuse this node until an operator upgrades it. */
   mustUpgrade(node: SimulatedNode): boolean {
     return this.runsOn(node) && this.leftBehind.has(node.id);
   }

@@ -34,8 +34,8 @@ export async function watchByEtcd(watching: Watching, first: SimulatedNode): Pro
 
 interface OpenWatch {
   readonly check: WatchCheck;
-  /** The node's floor when the watch was requested. */
-  readonly floor: number;
+  /** Returns the node's lowest floor since the watch was requested. */
+  readonly floor: () => number;
   isCreated: boolean;
 }
 
@@ -79,7 +79,7 @@ class Stream {
   #create({ spans, wantsPrevious: prev_kv }: Watched, check: WatchCheck): void {
     const { host, run } = this.#watching;
     const watch_id = ++this.#lastId;
-    const floor = run.watchers.floorOf(this.#node);
+    const floor = run.watchers.floors.lowestFromNow(this.#node);
     this.#watches.set(watch_id, { check, floor, isCreated: false });
     const start_revision = check.next === null ? 0 : check.next + 1;
     const options = { watch_id, start_revision, prev_kv, fragment: host.random.chance(0.5) };
@@ -134,7 +134,7 @@ class Stream {
     else if (created) {
       watch.isCreated = true;
       // As in etcd, a watch of the present starts at the revision of its node, which may lag.
-      const floor = Math.min(watch.floor, this.#watching.run.watchers.floorOf(this.#node));
+      const floor = this.#watching.run.order.model.expected(watch.floor())?.revision ?? 0;
       watch.check.onStarted(revisionIn(response) + 1, floor);
     } else this.#checkEvents(watch.check, response);
   }

@@ -58,17 +58,16 @@ interface Stream {
 }
 
 export class Watchers {
+  readonly floors = new AppliedFloors();
   readonly #run: Run;
   readonly #watchers: Watcher[] = [];
   readonly #checks: { readonly check: WatchCheck; readonly process?: SimulatedProcess }[] = [];
-  readonly #floors = new AppliedFloors();
 
   constructor(run: Run) {
     this.#run = run;
   }
 
   readonly observer: ClusterObserver = {
-    ...this.#floors.observer,
     onEnded: (node) => {
       for (const watcher of this.#watchers) watcher.onEnded(node);
     },
@@ -77,12 +76,6 @@ export class Watchers {
       for (const watcher of this.#watchers) watcher.onReplaced(node);
     },
   };
-
-  /** The revision that the node must have once it has caught up, even after a restart. */
-  floorOf(node: SimulatedNode): number {
-    const index = this.#floors.indexOf(node);
-    return index === 0 ? 0 : (this.#run.order.model.expected(index)?.revision ?? 0);
-  }
 
   add(node: SimulatedNode, options: WatcherOptions): void {
     const run = this.#run;
