@@ -209,6 +209,7 @@ const NAMED_CLUSTER_IDS = [
   ["9db5eb1", "bee39bab83b243caddb46f7c4268a93b"],
   ["4766290", "14244310374fb41f8e3d56a1dd75bfa1"],
   ["4f4e4f4", "ec4561016e367d7aec3ee67af2ee1c89"],
+  ["7115b8d", "9fa815f36e00d5be9899035b7cfcf873"],
 ] as const;
 const NAMED_MEMBERS = { ids: { a: 1, b: 4, c: 3 }, removed: [2] };
 const NAMED_ITEMS = [

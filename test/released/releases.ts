@@ -17,6 +17,7 @@ export const RELEASES = [
   "9db5eb1",
   "4766290",
   "4f4e4f4",
+  "7115b8d",
 ] as const;
 export type Release = (typeof RELEASES)[number];
 

@@ -1,6 +1,6 @@
 /**
  * Nodes compare state hashes, and a node whose hash differs from the majority's stops. A rolling
- * upgrade therefore needs the hashes of the previous release. The code of 4f4e4f4 computes the
+ * upgrade therefore needs the hashes of the previous release. The code of 7115b8d computes the
  * expected values from the same archives: never update them from the current code.
  */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
@@ -119,6 +119,14 @@ const HASHES: Record<Release, Hashes> = {
     ],
     restored: "1000000246 26a7d82554b182de f877889db554745f",
   },
+  "7115b8d": {
+    nodes: [
+      ["128 2026b2b21ea9320d 4771feb18f07c4df", "249 c2832cf4259636d8 02a9b454552bc7d1"],
+      ["128 2026b2b21ea9320d 4771feb18f07c4df", "248 03961915178b7bc2 02a9b454552bc7d1"],
+      ["128 2026b2b21ea9320d 4771feb18f07c4df", "247 38cfb26bd9de0100 02a9b454552bc7d1"],
+    ],
+    restored: "1000000247 ae79d8d4bff19900 90c28cd39c90e8d2",
+  },
 };
 /** The named clusters have no snapshot. `b` has replaced itself, and so has a new ID. */
 const NAMED_IDS = { a: 1, b: 4, c: 3 };
@@ -133,6 +141,7 @@ const NAMED_HASHES = [
   ["9db5eb1", "6 eff6a7671e258d15 7111842584f699c3"],
   ["4766290", "6 eff6a7671e258d15 7111842584f699c3"],
   ["4f4e4f4", "5 78d795f0e677f835 7111842584f699c3"],
+  ["7115b8d", "7 248b16e978d7dedc 7111842584f699c3"],
 ] as const;
 
 const hashesOf = ({ projection }: OpenedStore): string =>
