@@ -1,6 +1,6 @@
 /** Parses the TLS flags. */
 import type { CertificatePaths } from "../../base/certificates";
-import { badFlag, type Flag, flag, readYes } from "./flags";
+import { badFlag, CERTS_FLAG, type Flag, flag, readYes } from "./flags";
 
 export interface TlsConfig {
   /** Null if the API does not use TLS. */
@@ -12,6 +12,7 @@ export interface TlsConfig {
 }
 
 export const TLS_FLAGS: readonly Flag[] = [
+  CERTS_FLAG,
   flag(
     "tls-cert",
     "none: no TLS",

@@ -58,6 +58,7 @@ async function makeCertificates(
     const reason = "balsa certs did not issue it with this folder's CA";
     context.terminal.printError(`balsa: skipped ${escapeControls(file)}: ${reason}`);
   }
+  folder.writeNodeFolders(files);
   return printResult(context, { files, not_after: notAfter.toISOString() }, () =>
     formatIssued(issued, out),
   );
@@ -66,7 +67,11 @@ async function makeCertificates(
 function formatIssued({ files, notAfter }: Issued, out: string): string {
   const end = `valid until ${notAfter.toISOString().slice(0, 10)}`;
   const hasNewAuthority = files.includes(`${out}/ca.key`);
-  const advice = hasNewAuthority ? `Keep ${out}/ca.key safe, and away from the nodes.\n` : "";
+  const advice = hasNewAuthority
+    ? `Copy its folder in ${out}/nodes to each node, and start it with --certs FOLDER.\n` +
+      `The password of admin is in ${out}/admin-password.\n` +
+      `Keep ${out}/ca.key safe, and away from the nodes.\n`
+    : "";
   return `${files.join("\n")}\n${end}\n${advice}`;
 }
 

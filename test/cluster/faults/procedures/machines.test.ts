@@ -72,7 +72,7 @@ class Machine {
     const folders = ["root", "etc/systemd/system", "usr/local/bin", "var/lib/balsa"];
     await operator.run(`rm -rf ${this.#root}; mkdir ${this.#root}; cd ${this.#root}
       mkdir -p ${folders.join(" ")}`);
-    const copy = INSTALL.command("scp ").replaceAll("node-a", `node-${name}`);
+    const copy = INSTALL.command("scp ").replace("nodes/a", `nodes/${name}`);
     await operator.run(copy.replace("scp", "cp").replace("10.0.0.1:", `${this.#root}/root`));
     await this.run(INSTALL.block("useradd"));
     const settings = withFreeEtcdPort(
@@ -95,7 +95,7 @@ test(
       await operator.run(`ln -s ${projectRoot}/deploy deploy`);
       const target = prepare.command("build:binary").split(" ").at(-1);
       await operator.run(`cp dist/balsa dist/balsa-${target}`);
-      await operator.run(`${prepare.command("balsa certs")}\n${prepare.command("openssl")}`);
+      await operator.run(prepare.command("balsa certs"));
       const secret = (name: string) => readFileSync(operator.path(`certs/${name}`), "utf8").trim();
       operator.clientOptions = { ca: secret("ca.crt"), token: `admin:${secret("admin-password")}` };
       const a = new Machine(operator, "a", "10.0.0.1");
