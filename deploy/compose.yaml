@@ -5,6 +5,8 @@ name: balsa
 x-environment: &environment
   BALSA_PEERS: a=a:9080,b=b:9080,c=c:9080
   BALSA_PEER: 0.0.0.0:9080
+  # The ports are published only on 127.0.0.1.
+  BALSA_INSECURE: plain-clients,plain-peers,no-accounts
   # Other containers use these names.
   BALSA_ALLOWED_HOSTS: a,b,c
   # For `docker compose exec` and the health check.

@@ -81,6 +81,9 @@ test("all nodes move one by one under load without losing writes", () =>
     expectLinearizable(history);
   }));
 
+const PLAIN = ["--insecure", "plain-peers"];
+const onAllAddresses = (port: number) => ["--peer", `0.0.0.0:${port}`, ...PLAIN];
+
 test("all nodes move at once with a new --cluster, which they remember", () =>
   withCluster({}, async (cluster) => {
     await cluster.writable();
@@ -89,7 +92,7 @@ test("all nodes move at once with a new --cluster, which they remember", () =>
     for (const { node } of moves) await node.kill();
     // One node listens on all interfaces, so only --cluster gives its address.
     const everywhere = ({ id }: NodeProcess, port: number) =>
-      id === 1 ? ["--peer", `0.0.0.0:${port}`] : [];
+      id === 1 ? onAllAddresses(port) : [];
     for (const { node, port } of moves) {
       cluster.restarted(node, { founders, flags: everywhere(node, port) });
     }
@@ -98,7 +101,7 @@ test("all nodes move at once with a new --cluster, which they remember", () =>
     }
     await cluster.caughtUp();
     for (const node of cluster.nodes) expect(await node.stop()).toBe(0);
-    for (const node of cluster.nodes) cluster.restarted(node, { founders: null, flags: [] });
+    for (const node of cluster.nodes) cluster.restarted(node, { founders: null, flags: PLAIN });
     await cluster.writable();
     await cluster.caughtUp();
     await sameContents(cluster);
@@ -110,7 +113,7 @@ test("a node on a wildcard address is reachable once its address is set", () =>
     if (!node) throw new Error("three nodes");
     expect(await node.stop()).toBe(0);
     const port = freePort();
-    const moved = cluster.restarted(node, { flags: ["--peer", `0.0.0.0:${port}`] });
+    const moved = cluster.restarted(node, { flags: onAllAddresses(port) });
     const [via] = cluster.others(moved);
     if (!via) throw new Error("three nodes");
     const peer_address = `127.0.0.1:${port}`;

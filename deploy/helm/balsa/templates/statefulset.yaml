@@ -106,6 +106,11 @@ spec:
             - name: BALSA_TOKEN
               value: admin:$(ADMIN_PASSWORD)
             {{- end }}
+            {{- with compact (list (ternary "" "plain-clients,plain-peers" .Values.tls.enabled) (ternary "" "no-accounts" .Values.auth.enabled)) }}
+            # A variable, because earlier images refuse an unknown flag.
+            - name: BALSA_INSECURE
+              value: {{ join "," . }}
+            {{- end }}
             {{- if $backup.caSecret }}
             - name: NODE_EXTRA_CA_CERTS
               value: /etc/balsa/backup-ca/ca.crt

@@ -9,7 +9,7 @@ import {
   nameRule,
   type Rights,
 } from "../../../model/account";
-import { invalidRequest } from "../../../model/errors";
+import { invalidRequest, refused } from "../../../model/errors";
 import { ACCOUNT_PREFIXES_MAX, PASSWORD_LENGTH_MAX } from "../../../model/limits";
 import { checkImportedHash, isBcrypt } from "../../../model/password-hash";
 import type {
@@ -86,7 +86,11 @@ export const accountHandlers: Handlers<
     }),
 
   disableAuth: (caller) =>
-    updateAccess(caller, async (access) => [{ ...access, isEnabled: false }, {}]),
+    updateAccess(caller, async (access) => {
+      if (!caller.environment.needsAccounts) return [{ ...access, isEnabled: false }, {}];
+      const detail = "this node needs accounts: first restart all with --insecure no-accounts";
+      throw refused("access_conflict", detail);
+    }),
 
   addAccount(caller, request) {
     const hash = createHasher(caller);

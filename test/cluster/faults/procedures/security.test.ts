@@ -8,9 +8,7 @@ import { apiOf, ENDPOINTS, found, procedure, restart, start } from "./named-clus
 import { type Operator, section } from "./operator";
 
 const TLS = section("tls.md#TLS");
-const TLS_FLAGS = TLS.command("balsa serve")
-  .replace(/.*(?=--tls-cert)/, "")
-  .replaceAll("node-a", "node-$name");
+const TLS_FLAGS = TLS.command("--tls-cert").replaceAll("node-a", "node-$name");
 
 /** Returns a client with these further options, which later clients keep. */
 function clientWith(operator: Operator, options: Operator["clientOptions"]) {
@@ -22,8 +20,9 @@ const textOf = (operator: Operator, name: string) => readFileSync(operator.path(
 
 procedure("turning on TLS, and renewing the certificates", async (operator) => {
   await operator.run(TLS.command("balsa certs"));
-  start(operator, "abc", TLS_FLAGS);
-  const client = clientWith(operator, { ca: textOf(operator, "certs/ca.crt") });
+  start(operator, "abc", TLS.command("balsa serve").replace(/.*(--certs.*)a$/, "$1$$name"));
+  const token = `admin:${textOf(operator, "certs/admin-password").trim()}`;
+  const client = clientWith(operator, { ca: textOf(operator, "certs/ca.crt"), token });
   await operator.settled(apiOf("a"), "abc");
   await using application = await Application.start(client);
   await eventually("three reachable voters", EVENT_MS_MAX, async () =>
@@ -116,11 +115,11 @@ procedure("replacing a lost administrator's token", async (operator) => {
   const application = await startWithAccounts(operator, running);
   delete operator.variables.BALSA_TOKEN;
   const steps = section("security.md#A lost token");
-  await restart(operator, "a", steps.command("--disable-accounts"));
+  await operator.run(steps.command("openssl"));
+  await restart(operator, "a", steps.command("--reset-admin yes"));
   await application.progress();
   await restart(operator, "a");
-  await operator.run(steps.command("auth remove"));
-  operator.variables.BALSA_TOKEN = (await operator.run(steps.command("auth enable"))).trim();
+  operator.variables.BALSA_TOKEN = `admin:${textOf(operator, "admin-password").trim()}`;
   expect(await operator.run("balsa auth")).toContain("worker");
   await application.verify();
 });
