@@ -22,7 +22,7 @@ test("sends the environment's token only to the environment's endpoints", async 
   setEnvironment({ BALSA_ENDPOINTS: "a:1, b:2", BALSA_TOKEN: "secret" });
   const { headersSent, surroundings } = new FakeNetwork();
   const client = createClient({ surroundings });
-  expect(client.endpoints).toEqual(["http://a:1", "http://b:2"]);
+  expect(client.endpoints).toEqual(["https://a:1", "https://b:2"]);
   await client.get("k");
   await createClient({ endpoints: ["c:3"], surroundings }).get("k");
   expect(headersSent.map(({ authorization }) => authorization)).toEqual([

@@ -13,13 +13,6 @@ export interface Certificates<Content extends Pem = string> {
   readonly key?: Content | undefined;
 }
 
-/** A TLS variable of the environment was ignored. */
-export interface TlsProblem {
-  readonly reason: string;
-  /** Whether the client therefore uses plain text, although its endpoints may expect TLS. */
-  readonly fallsBackToPlainText: boolean;
-}
-
 const CERTIFICATE = /-----BEGIN [A-Z0-9 ]*CERTIFICATE-----/;
 /** The PEM header of each option, and its description for error messages. */
 const FORMS = {

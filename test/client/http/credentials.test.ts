@@ -74,7 +74,8 @@ test("no error shows a token that a server or a custom fetch repeats", async () 
     const network = new FakeNetwork();
     network.script("http://a:1", ({ headers }) => echo(headers.get("authorization") ?? ""));
     const { surroundings } = network;
-    const client = createClient({ endpoints: ["a:1"], token: TOKEN, timeoutMs: 300, surroundings });
+    const endpoints = ["http://a:1"];
+    const client = createClient({ endpoints, token: TOKEN, timeoutMs: 300, surroundings });
     const error = await network.settle(client.get("a").catch((thrown) => thrown));
     expect(error.message).toContain("Basic …");
     expectNoSecret(error);
