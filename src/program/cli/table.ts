@@ -49,18 +49,7 @@ export function renderTable<Row>(
 
 /** Pads or truncates `text` to exactly `width` columns. Truncated text ends with an ellipsis. */
 function fit(text: string, width: number, isNumber: boolean): string {
-  const shown = Bun.stringWidth(text) > width ? cut(text, width) : text;
+  const shown = Bun.sliceAnsi(text, 0, width, "…");
   const space = " ".repeat(Math.max(0, width - Bun.stringWidth(shown)));
   return isNumber ? space + shown : shown + space;
-}
-
-function cut(text: string, width: number): string {
-  let kept = "";
-  let columns = 1;
-  for (const character of text) {
-    columns += Bun.stringWidth(character);
-    if (columns > width) break;
-    kept += character;
-  }
-  return width > 0 ? `${kept}…` : "";
 }

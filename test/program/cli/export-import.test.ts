@@ -26,7 +26,6 @@ describe("an export equals the imported records", () => {
       CR: CLEAN.replaceAll("\n", "\r"),
       "blank lines and no final newline": `\n \n${RECORDS.join("\n\t\n")}`,
       "UTF-16 from PowerShell": utf16(`\ufeff${CLEAN.replaceAll("\n", "\r\n")}`),
-      "UTF-16 without a BOM": utf16(CLEAN),
       "big-endian UTF-16": utf16(`\ufeff${CLEAN}`).swap16(),
       "an array": `[${RECORDS.join()}]`,
       "an indented array": `[\n${RECORDS.join(",\n").replaceAll(',"', ',\n  "')}\n]\n`,
@@ -46,7 +45,7 @@ describe("an export equals the imported records", () => {
 
 describe("import names the line and the cause, and writes nothing", () => {
   test.each([
-    [Buffer.from('{"key":"caf\xe9","value":1}', "latin1"), "not valid UTF-8"],
+    [Buffer.from('{"key":"caf\xe9","value":1}', "latin1"), "not UTF-8"],
     ['{"key":"a","value":1\n{"key":"b","value":2}', "line 202, column 1: expected ','"],
     ['{"key":"a","value":"cut', "expected a closing quote"],
     ["{'key':'a'}", "a single quote"],

@@ -4,6 +4,7 @@ import type { TSchema } from "@sinclair/typebox";
 import { type TypeCheck, TypeCompiler } from "@sinclair/typebox/compiler";
 import type { Clock } from "../../../actors/runtime/clock";
 import { parseDurationMs } from "../../../base/durations";
+import { decodeText, markedEncoding } from "../../../base/text";
 import { invalidRequest, refused } from "../../../model/errors";
 import { LOCK_TTL_MS_DEFAULT, SMALL_BODY_BYTES_MAX } from "../../../model/limits";
 import type { LockRequest } from "../../../model/service-request";
@@ -149,7 +150,7 @@ export async function readValueBody(
       ? { kind: "text", text: parsed }
       : { kind: "json", json: text };
   }
-  if (isText(mediaType)) return { kind: "text", text: decodeText(bytes, contentType) };
+  if (isText(mediaType)) return { kind: "text", text: decodeValue(bytes, contentType) };
   return { kind: "bytes", bytes };
 }
 
@@ -182,43 +183,26 @@ function throwTruncated(): never {
   throw invalidRequest("the body ended before it was complete");
 }
 
-/** Drops a byte order mark, which is not part of the JSON (RFC 8259, section 8.1). */
-const utf8Json = new TextDecoder("utf-8", { fatal: true });
-/** Keeps a byte order mark, which is a character of the text. */
-const utf8Text = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
-const utf16le = new TextDecoder("utf-16le", { fatal: true });
-const utf16be = new TextDecoder("utf-16be", { fatal: true });
-
-/** Detects UTF-16 by a zero byte, because JSON always starts with an ASCII character. */
 function decodeJson(bytes: Uint8Array): string {
-  const unmarked = bytes[0] === 0 ? utf16be : bytes[1] === 0 ? utf16le : utf8Json;
-  return decode(bytes, "JSON", decoderForBom(bytes) ?? unmarked);
+  const text = decodeText(bytes);
+  if (text === null) throw notText("JSON", "UTF-8");
+  return text;
 }
 
-const decodeText = (bytes: Uint8Array, contentType: string): string =>
-  decode(bytes, "text", decoderForBom(bytes) ?? decoderForCharset(contentType));
-
-function decode(bytes: Uint8Array, kind: "JSON" | "text", decoder: TextDecoder): string {
+/** Keeps a byte order mark of UTF-8, which is a character of the stored text. */
+function decodeValue(bytes: Uint8Array, contentType: string): string {
+  const [, declared = "utf-8"] = /;\s*charset\s*=\s*"?([^\s";]+)/i.exec(contentType) ?? [];
+  // The standard reads this label as Windows-1252, which would garble UTF-8.
+  const charset = markedEncoding(bytes) ?? declared.replace(/^us-ascii$/i, "utf-8");
   try {
-    return decoder.decode(bytes);
+    const options = { fatal: true, ignoreBOM: /^utf-?8$/i.test(charset) };
+    return new TextDecoder(charset as "utf-8", options).decode(bytes);
   } catch {
-    const encoding = decoder.encoding.toUpperCase();
-    throw invalidRequest(
-      `the ${kind} is not well-formed ${encoding}; send bytes as application/octet-stream`,
-    );
+    throw notText("text", charset.toUpperCase());
   }
 }
 
-function decoderForBom(bytes: Uint8Array): TextDecoder | null {
-  if (bytes[0] === 0xff && bytes[1] === 0xfe) return utf16le;
-  return bytes[0] === 0xfe && bytes[1] === 0xff ? utf16be : null;
-}
-
-function decoderForCharset(contentType: string): TextDecoder {
-  const [, charset = "utf-8"] = /;\s*charset\s*=\s*"?([^\s";]+)/i.exec(contentType) ?? [];
-  if (/^(utf-?8|us-ascii)$/i.test(charset)) return utf8Text;
-  if (/^utf-16(le)?$/i.test(charset)) return utf16le;
-  if (/^utf-16be$/i.test(charset)) return utf16be;
-  const accepted = "text must be UTF-8 or UTF-16";
-  throw invalidRequest(`${accepted}, not ${charset}; send other encodings as bytes`);
-}
+const notText = (kind: string, charset: string) =>
+  invalidRequest(
+    `the ${kind} is not well-formed ${charset}; send bytes as application/octet-stream`,
+  );
