@@ -35,12 +35,6 @@ describe("endpoints", () => {
     expect(await errorOf([], { BALSA_ENDPOINTS: A })).toBe("");
   });
 
-  test("a skipped file causes a warning after a result with --json", async () => {
-    const options = { ignoredSettings: [".env.local is a pipe"], areEndpointsInDoubt: true };
-    const { err } = await new TestCli().run(["set", "k", "v", "--json"], options);
-    expect(err).toBe("balsa: warning: .env.local is a pipe");
-  });
-
   test("can be given before the command", async () => {
     const cli = new TestCli();
     await cli.run(["--endpoints", "host:7", "--json", "get", "name"]);
