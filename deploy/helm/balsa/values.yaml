@@ -92,8 +92,8 @@ backup:
   # s3://bucket/prefix, or /backups together with existingClaim. Empty for no backups.
   to: ""
   every: 1h
-  # With hourly backups, 24 can be as little as one day. 240 outlasts a week.
-  keep: 24
+  # How many backups are kept. By default, the last 24, and one from each of 14 days.
+  keep: null
   # A Secret with S3_ACCESS_KEY_ID and S3_SECRET_ACCESS_KEY, and S3_ENDPOINT or S3_REGION.
   existingSecret: ""
   # A Secret with ca.crt, if a private CA has issued the certificate of the S3 server.

@@ -4,14 +4,15 @@ import { duration } from "../../actors/runtime/status-messages";
 import type { HealthCheck, HealthInputs } from "./evidence";
 
 const UNKNOWN = {
+  unscheduled: "no backups are scheduled: give every node --backup-to, unless you take your own",
   none: "backups are scheduled, but no stored one has been found yet",
   not_leader: "backups are scheduled; only the leader knows when the last one was stored",
 } as const;
 
 /** The check always passes, because the topic `backups` reports what is wrong. */
 export function explainLastBackup({ diagnostics }: HealthInputs): readonly HealthCheck[] {
-  const { lastBackup, wallMs } = diagnostics;
-  if (lastBackup === null) return [];
+  const { wallMs } = diagnostics;
+  const lastBackup = diagnostics.lastBackup ?? "unscheduled";
   const fact = { about: "backups/last", ok: true };
   if (typeof lastBackup === "string") {
     return [{ ...fact, says: UNKNOWN[lastBackup], numbers: { stored_ms: null, revision: null } }];

@@ -11,11 +11,13 @@ export interface BackupConfig {
   readonly to: string | S3Location;
   readonly intervalMs: number;
   readonly keep: number;
+  readonly keepDays?: number;
 }
 
 const INTERVAL_DEFAULT = "1h";
 const INTERVAL_MS_MIN = 1000;
 const KEEP_DEFAULT = "24";
+const KEEP_DAYS_DEFAULT = 14;
 
 export const BACKUP_FLAGS: readonly Flag[] = [
   flag(
@@ -30,7 +32,12 @@ export const BACKUP_FLAGS: readonly Flag[] = [
     "time between backups, if something has changed",
     "The minimum is `1s`. Restarts and leader changes do not reset it.",
   ),
-  flag("backup-keep", KEEP_DEFAULT, "how many scheduled backups are kept"),
+  flag(
+    "backup-keep",
+    KEEP_DEFAULT,
+    "how many scheduled backups are kept",
+    "Without this flag, one backup from each of 14 days is kept too. With it, those are deleted.",
+  ),
 ];
 
 /** Returns null without `--backup-to`. Throws `bad_flag`. */
@@ -49,7 +56,8 @@ export function readBackups(given: ReadonlyMap<string, string>): BackupConfig | 
   if (!/^[1-9][0-9]{0,8}$/.test(keep)) {
     throw badFlag(`--backup-keep ${keep} is not a positive number of backups`);
   }
-  return { to: readLocation(to), intervalMs, keep: Number(keep) };
+  const daily = !given.has("backup-keep") && { keepDays: KEEP_DAYS_DEFAULT };
+  return { to: readLocation(to), intervalMs, keep: Number(keep), ...daily };
 }
 
 /** Parses an `s3://` URL, and returns a path unchanged. Throws `bad_flag` for any other URL. */

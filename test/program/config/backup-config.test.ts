@@ -11,7 +11,12 @@ const read = (flags: Record<string, string>) => readBackups(new Map(Object.entri
 
 test("reads a directory or a bucket, with defaults", () => {
   expect(read({})).toBeNull();
-  expect(read({ "backup-to": "/b" })).toEqual({ to: "/b", intervalMs: 3_600_000, keep: 24 });
+  expect(read({ "backup-to": "/b" })).toEqual({
+    to: "/b",
+    intervalMs: 3_600_000,
+    keep: 24,
+    keepDays: 14,
+  });
   expect(read({ "backup-to": "s3://b/x/y", "backup-every": "5m", "backup-keep": "1" })).toEqual({
     to: { bucket: "b", path: "x/y" },
     intervalMs: 300_000,

@@ -70,7 +70,9 @@ spec:
             {{- with $backup.to }}
             - {{ printf "--backup-to=%s" . | quote }}
             - --backup-every={{ $backup.every }}
-            - --backup-keep={{ int $backup.keep }}
+            {{- with $backup.keep }}
+            - --backup-keep={{ int . }}
+            {{- end }}
             {{- end }}
             {{- with $backup.restore }}
             - {{ printf "--restore=%s" . | quote }}
