@@ -13,6 +13,14 @@ import { report } from "../rollback/report";
 import type { Span } from "../rollback/versions";
 import { conditionalWrite, inBatches } from "../rollback/writes";
 
+interface Options {
+  readonly prefix?: string;
+  readonly all?: true;
+  readonly toRevision: number;
+  readonly fromRevision?: number;
+  readonly yes?: true;
+}
+
 interface Outcome {
   readonly differences: readonly Difference[];
   /** The revision of the last write, or null if nothing was written. */
@@ -23,24 +31,17 @@ export function addRollback(program: CommandUnknownOpts, run: Run): void {
   const rollback = program
     .command("rollback")
     .description("return keys to their values at an earlier revision; without --yes, a preview")
-    .requiredOption("--prefix <prefix>", 'the keys to roll back; "" for all')
+    .option("--prefix <prefix>", "roll back the keys with this prefix, which must not be empty")
+    .option("--all", "roll back all keys")
     .requiredOption("--to-revision <revision>", "the revision to return to", readPositive)
     .option(
       "--from-revision <revision>",
-      "undo only the writes up to this revision (default: the current one)",
+      "undo only the writes up to this revision (required with --yes)",
       readRevision,
     )
     .option("--yes", "write the changes")
     .action((options) =>
-      run(async (context) => {
-        const span = await readSpan(context, options);
-        const plan = await planRollback(context, span);
-        const isApplied = options.yes === true;
-        const outcome = isApplied ? await apply(context, plan) : preview(plan);
-        await report(context, { ...span, ...outcome, isApplied });
-        const hasConflicts = outcome.differences.some(({ skipped }) => skipped === "conflict");
-        return isApplied && hasConflicts ? EXIT.failed : EXIT.ok;
-      }),
+      run((context) => rollBack(context, options)),
     );
   withExamples(rollback, [
     "balsa rollback --prefix config/ --to-revision 41 --from-revision 42",
@@ -48,11 +49,32 @@ export function addRollback(program: CommandUnknownOpts, run: Run): void {
   ]);
 }
 
-async function readSpan(
-  { client, signal }: Context,
-  given: { readonly prefix: string; readonly toRevision: number; readonly fromRevision?: number },
-): Promise<Span> {
-  const { fromRevision, prefix, toRevision } = given;
+async function rollBack(context: Context, options: Options): Promise<number> {
+  assertExplicit(options);
+  const span = await readSpan(context, options);
+  const plan = await planRollback(context, span);
+  const isApplied = options.yes === true;
+  const outcome = isApplied ? await apply(context, plan) : preview(plan);
+  await report(context, { ...span, ...outcome, isApplied });
+  const hasConflicts = outcome.differences.some(({ skipped }) => skipped === "conflict");
+  return isApplied && hasConflicts ? EXIT.failed : EXIT.ok;
+}
+
+/** An unset variable or a forgotten option must not widen a rollback. */
+function assertExplicit({ all, fromRevision, prefix, yes }: Options): void {
+  if (all && prefix !== undefined) throw new UsageError("pass either --prefix or --all, not both");
+  if (!all && !prefix) {
+    throw new UsageError("pass a --prefix that is not empty, or --all to roll back all keys");
+  }
+  if (yes && fromRevision === undefined) {
+    throw new UsageError(
+      "--yes needs --from-revision, the last revision to undo; run without --yes for a preview",
+    );
+  }
+}
+
+async function readSpan({ client, signal }: Context, options: Options): Promise<Span> {
+  const { fromRevision, prefix = "", toRevision } = options;
   if (fromRevision !== undefined && fromRevision < toRevision) {
     throw new UsageError("--from-revision must not be before --to-revision");
   }
