@@ -31,6 +31,12 @@ export const REQUEST_LIMIT_CEILINGS: RequestLimits = {
 export const httpValueBytesMax = ({ requestBytesMax }: RequestLimits): number =>
   requestBytesMax > TXN_BYTES_MAX ? requestBytesMax : Math.min(requestBytesMax, VALUE_BYTES_MAX);
 
+/**
+ * Marks a transaction of `balsa import` or `balsa rollback`, whose values a node has stored before.
+ * See `api/rest/keys/stored-values.ts`. Nodes of earlier releases ignore it.
+ */
+export const STORED_VALUES_HEADER = "x-balsa-stored-values";
+
 /** The largest HTTP body. It grows with the request limit, to leave space for escapes. */
 export const httpBodyBytesMax = ({ requestBytesMax }: RequestLimits): number =>
   Math.ceil(BODY_BYTES_MAX * Math.max(1, requestBytesMax / TXN_BYTES_MAX));

@@ -56,6 +56,12 @@ export interface ClientRuntime extends Timers {
   random(): number;
   /** Parses the JSON of a response. Default: `JSON.parse`. */
   readonly readJson?: (json: string) => unknown;
+  /**
+   * Headers that the command line adds to its requests.
+   *
+   * @internal
+   */
+  readonly headers?: Readonly<Record<string, string>>;
   /** Returns a globally unique idempotency key. */
   drawIdempotencyKey(): string;
 }

@@ -35,7 +35,12 @@ export interface Context {
 export type CommandBody = (context: Context) => Promise<number | undefined>;
 
 /** Runs a command's body after its arguments are parsed. */
-export type Run = (work: CommandBody) => Promise<void>;
+export type Run = (work: CommandBody, options?: RunOptions) => Promise<void>;
+
+export interface RunOptions {
+  /** Whether the command's transactions have `STORED_VALUES_HEADER`. */
+  readonly writesStoredValues?: boolean;
+}
 
 /** Prints `result` as JSON with `--json`, and otherwise prints the text from `format`. */
 export async function printResult(

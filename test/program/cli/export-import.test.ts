@@ -55,7 +55,7 @@ describe("import names the line and the cause, and writes nothing", () => {
     ['{"key":7,"value":1}', "must be a string"],
     ['{"key":"","value":1}', "empty"],
     [`{"key":"${"k".repeat(2 ** 20 + 1)}","value":1}`, "1048577 bytes"],
-    [`{"key":"a","value":"${"é".repeat(524_289)}"}`, "1048578 bytes"],
+    [`{"key":"a","value":"${"é".repeat(786_433)}"}`, "1572866 bytes"],
     ['{"key":"a","value":9007199254740993}', "send a string (line 201, column 20)"],
     ['{"key":"a","value":1,"value":2}', "same name"],
     ['{"key":"a","value":"\\ud800"}', "surrogate"],
@@ -142,6 +142,20 @@ test("large values are divided among transactions", async () => {
     imported: 3,
     revision: 3,
   });
+});
+
+test.each([
+  ["text above the limit of HTTP", `"${"v".repeat(1_500_000)}"`],
+  ["bytes above the limit of HTTP", `"${"/".repeat(2_000_000)}","encoding":"base64"`],
+  ["the deepest JSON", "[".repeat(512) + "]".repeat(512)],
+])("import and rollback write %s", async (_, value) => {
+  const cli = new TestCli();
+  const input = numbered(1, value);
+  expect((await cli.run(["import"], { input })).err).toBe("");
+  await cli.run(["delete", "--prefix", "k"]);
+  const span = ["--to-revision", "1", "--from-revision", "2"];
+  expect((await cli.run(["rollback", "--all", ...span, "--yes"])).err).toBe("");
+  expect((await cli.run(["export"])).out === input).toBe(true);
 });
 
 test("an import that a node refuses reports how far it got", async () => {

@@ -16,6 +16,7 @@ import { readUpload } from "../../service/uploads";
 import { keyFromText } from "../../service/validation";
 import { LockBody, ProclaimBody } from "../coordination/schemas";
 import { parseBase64 } from "../keys/json";
+import { hasStoredValues, readStoredValuesTxn } from "../keys/stored-values";
 import { readPutTtl } from "../keys/ttl";
 import { readTxn } from "../keys/txn-body";
 import { SetBody } from "../request-schemas";
@@ -45,13 +46,17 @@ export async function readJsonText(
 }
 
 /** Reads the body of `POST /v1/txn`. */
-export const readTxnBody = async (
+export async function readTxnBody(
   request: Request,
   clock: Clock,
   operationsMax: number,
   memory?: Release,
-): Promise<Txn> =>
-  readTxn(parseStrictJson(decodeJson(await readBytes(request, clock, memory))), operationsMax);
+): Promise<Txn> {
+  const text = decodeJson(await readBytes(request, clock, memory));
+  return hasStoredValues(request)
+    ? readStoredValuesTxn(text, operationsMax)
+    : readTxn(parseStrictJson(text), operationsMax);
+}
 
 const setBody = TypeCompiler.Compile(SetBody);
 const lockBody = TypeCompiler.Compile(LockBody);

@@ -39,6 +39,7 @@ import {
   txnJsonPieces,
 } from "./json";
 import { cursorAfter, type KeyFinder, readListRange } from "./list-range";
+import { hasStoredValues, storedValueLimits } from "./stored-values";
 
 interface GetRequest {
   readonly credentials: Credentials;
@@ -205,11 +206,9 @@ export class KeyController {
       txn = await readBody(memory);
       return txnRequest(write, txn);
     };
-    const result = await this.service.call(
-      write.credentials,
-      { kind: "txn", read },
-      writeOptions(write),
-    );
+    const limits = hasStoredValues(write.request) && storedValueLimits(this.limits);
+    const options = { ...writeOptions(write), ...limits };
+    const result = await this.service.call(write.credentials, { kind: "txn", read }, options);
     return this.json(txnJsonPieces(txn, result), result, result.release);
   }
 

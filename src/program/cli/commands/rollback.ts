@@ -41,7 +41,7 @@ export function addRollback(program: CommandUnknownOpts, run: Run): void {
     )
     .option("--yes", "write the changes")
     .action((options) =>
-      run((context) => rollBack(context, options)),
+      run((context) => rollBack(context, options), { writesStoredValues: true }),
     );
   withExamples(rollback, [
     "balsa rollback --prefix config/ --to-revision 41 --from-revision 42",

@@ -4,6 +4,7 @@ import { connect, createServer } from "node:net";
 import { networkInterfaces } from "node:os";
 import { join } from "node:path";
 import { StartupError } from "../../../../src/model/errors";
+import { BODY_BYTES_MAX } from "../../../../src/model/limits";
 import { listenApi } from "../../../../src/program/node/client-ports";
 import { runProgram } from "../../../support/run-program";
 import { until } from "../../../support/until";
@@ -140,9 +141,9 @@ describe("the HTTP server", () => {
     await server.stop(0);
   });
 
-  test("rejects a body above 8 MiB, with or without Content-Length", async () => {
+  test("rejects a body above its limit, with or without Content-Length", async () => {
     const { url, node } = serve();
-    const big = new Uint8Array(8 * 1024 * 1024 + 1);
+    const big = new Uint8Array(BODY_BYTES_MAX + 1);
     const put = (body: Uint8Array<ArrayBuffer> | ReadableStream) =>
       fetch(`${url}/v1/kv/k`, { method: "PUT", body });
     const known = await put(big);
@@ -150,7 +151,7 @@ describe("the HTTP server", () => {
     const streamed = await put(new Blob([big]).stream());
     expect([streamed.status, await streamed.text()]).toEqual([413, ""]);
     const atLimit = await put(big.subarray(1));
-    expect(await atLimit.json()).toMatchObject({ code: "too_large", actual: 8 * 1024 * 1024 });
+    expect(await atLimit.json()).toMatchObject({ code: "too_large", actual: BODY_BYTES_MAX });
     expect(node.entries).toEqual([]);
   });
 

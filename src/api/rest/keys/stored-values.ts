@@ -1,0 +1,39 @@
+/**
+ * The limits of a transaction with `STORED_VALUES_HEADER`. It must carry any value that a node can
+ * hold: etcd's API accepts larger values than HTTP, and `PUT` has no JSON around its value.
+ *
+ * Any client can send the header, so it must admit no value that other requests could not store.
+ */
+import { scanJsonLayout } from "../../../base/json/parts";
+import { JSON_DEPTH_MAX } from "../../../model/limits";
+import { type RequestLimits, STORED_VALUES_HEADER } from "../../../model/request-limits";
+import { assertDepth, parseStrictJson } from "../../../model/strict-json";
+import type { Txn } from "../../../model/txn";
+import type { CallOptions } from "../../service/caller";
+import { readTxn } from "./txn-body";
+
+/** The levels around the value of a conditional write: `{"then":[{"then":[{"value":…}]}]}`. */
+const ENVELOPE_DEPTH = 5;
+
+export const hasStoredValues = ({ headers }: Request): boolean => headers.has(STORED_VALUES_HEADER);
+
+export const storedValueLimits = ({
+  requestBytesMax,
+}: RequestLimits): Pick<CallOptions, "valueBytesMax"> => ({ valueBytesMax: requestBytesMax });
+
+/** Reads a transaction, and applies the limit on nesting to each value instead of the body. */
+export function readStoredValuesTxn(source: string, operationsMax: number): Txn {
+  const json = parseStrictJson(source, ENVELOPE_DEPTH);
+  const txn = readTxn(json, operationsMax);
+  if (json.depth > JSON_DEPTH_MAX) assertValueDepths(txn);
+  return txn;
+}
+
+function assertValueDepths({ failure, success }: Txn): void {
+  for (const operation of [...success, ...failure]) {
+    if (operation.op === "txn") assertValueDepths(operation);
+    else if ("value" in operation && operation.value?.kind === "json") {
+      assertDepth(scanJsonLayout(operation.value.json).depth);
+    }
+  }
+}
