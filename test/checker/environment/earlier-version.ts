@@ -92,6 +92,7 @@ const announcing = (transport: Transport, fields: Partial<Hello>): Transport => 
         readsReplaying: undefined,
         readsWatchProblems: undefined,
         readsMayRenew: undefined,
+        readsLastBackup: undefined,
         ...fields,
       }),
     }),
