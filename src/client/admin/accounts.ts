@@ -112,10 +112,11 @@ export class Accounts {
    * const { administrator } = await client.accounts.enable();
    * console.log(administrator?.token); // Returned only once, so store it now.
    */
-  enable(
+  async enable(
     administrator?: string,
     options: CallOptions = {},
   ): Promise<{ enabled: boolean; administrator: MadeAccount | null }> {
+    this.calls.checkConfidential();
     const json = { administrator };
     return this.run(isEnabledAnswer, { method: "POST", path: `${PATH}/enable`, json }, options);
   }
@@ -139,6 +140,7 @@ export class Accounts {
    */
   async add(account: NewAccount, options: CallOptions = {}): Promise<MadeAccount> {
     checkFields("the account", account, ACCOUNT_FIELDS);
+    if (!account.certificate) this.calls.checkConfidential();
     const request = { method: "POST", path: `${PATH}/accounts`, json: account } as const;
     return this.run(isMadeAccount, request, options);
   }
@@ -163,6 +165,7 @@ export class Accounts {
    * await client.accounts.setPassword("alice", "second passphrase");
    */
   async setPassword(name: string, password: string, options: CallOptions = {}): Promise<Account> {
+    this.calls.checkConfidential();
     const path = `${accountPath(name)}/password`;
     return this.run(isAccount, { method: "PUT", path, json: { password } }, options);
   }

@@ -1,22 +1,16 @@
 /** Parses endpoints and rotates through them. */
 import { expandBarePort } from "../../base/bare-port";
-import { isLoopback } from "../../base/proxy";
 
 /** The nodes that `balsa cluster` starts by default. */
 export const LOCAL_ENDPOINTS = "127.0.0.1:8081,127.0.0.1:8082,127.0.0.1:8083";
 
-/** `https-remote` is `http` for a loopback address, and `https` for any other. */
-export type Scheme = "http" | "https" | "https-remote";
+type Scheme = "http" | "https";
 
 /**
  * Normalizes `host:port`, an `http(s)` URL or a bare port, which means 127.0.0.1, to an origin.
  * Returns null for anything else.
  */
 export function parseEndpoint(input: string, scheme: Scheme = "http"): string | null {
-  if (scheme === "https-remote") {
-    const plain = parseEndpoint(input, "http");
-    return plain !== null && isLoopback(plain) ? plain : parseEndpoint(input, "https");
-  }
   const trimmed = expandBarePort(input.trim());
   const text = /^https?:\/\//i.test(trimmed) ? trimmed : `${scheme}://${trimmed}`;
   if (!URL.canParse(text)) return null;

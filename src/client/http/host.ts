@@ -1,6 +1,7 @@
 /** Detects what the JavaScript runtime supports. */
 
 const globals = globalThis as {
+  readonly Deno?: { readonly permissions?: { querySync?(query: object): { state: string } } };
   readonly EdgeRuntime?: unknown;
   readonly WebSocketPair?: unknown;
   readonly navigator?: { readonly userAgent?: string };
@@ -20,6 +21,14 @@ export const isEdge: boolean = isWorkerd || typeof globals.EdgeRuntime === "stri
 
 /** The origin of the web page, or null outside a browser. */
 export const pageOrigin: string | null = globals.location?.origin ?? null;
+
+export const isDeno: boolean = globals.Deno !== undefined;
+
+/** In a terminal, Deno would stop the program to prompt for a permission that it lacks. */
+export function isPermitted(query: object): boolean {
+  const status = globals.Deno?.permissions?.querySync?.(query);
+  return status === undefined || status.state === "granted";
+}
 
 /** Some runtimes define Node's functions as stubs that throw. */
 function succeeds(call: () => unknown): boolean {
