@@ -20,7 +20,7 @@ import { nowMs } from "./clock";
 import { isOverdue } from "./freshness";
 import type { SharedStreams } from "./live-streams";
 import { NodeFeed } from "./node-feed";
-import { storeToken, token } from "./session";
+import { confirmOrigins, mayConnect, storeToken, token } from "./session";
 
 /**
  * After two missed frames, a node is considered dead, paused or unreachable. Including one clock
@@ -46,6 +46,8 @@ function redirectIfNeeded({ nodes }: StatusAnswer, id: number | null): boolean {
   location.replace(`${location.protocol}//${better}${location.pathname}${location.hash}`);
   return true;
 }
+
+const originOf = (address: string): string => `${location.protocol}//${address}`;
 
 export class ClusterFeed {
   readonly feeds = signal<readonly NodeFeed[]>([]);
@@ -103,6 +105,14 @@ export class ClusterFeed {
         address !== null && id !== this.homeId.value && !this.isAllowedAddress(address),
     ),
   );
+  /** Members whose addresses get the token only after the user has confirmed them. */
+  readonly unconfirmed = computed(() =>
+    (this.status.value?.nodes ?? []).flatMap(({ address, id }) => {
+      if (address === null || id === this.homeId.value || !this.isAllowedAddress(address))
+        return [];
+      return mayConnect(originOf(address)) ? [] : [{ id, address }];
+    }),
+  );
 
   private readonly members: ReadonlySet<string>;
   private poll: ReturnType<typeof setTimeout> | undefined;
@@ -145,18 +155,28 @@ export class ClusterFeed {
 
   /** Switches to other credentials. An empty string signs out. */
   signIn(text: string): void {
-    storeToken(text);
     this.stop();
-    // The next account must not see what this one has read.
     batch(() => {
+      storeToken(text);
+      const isUsable = (origin: string) => origin === "" || mayConnect(origin);
+      if (!isUsable(this.gateway.peek())) this.gateway.value = "";
+      // The next account must not see what this one has read.
       this.feeds.value = this.feeds
         .peek()
+        .filter(({ origin }) => isUsable(origin))
         .map(({ id, origin }) => new NodeFeed(id, origin, this.streams));
       this.why.value = null;
       this.polledAtMs.value = null;
       this.rights.value = null;
     });
     this.start();
+  }
+
+  /** Lets the token go to these advertised addresses, and connects to them. */
+  confirm(addresses: readonly string[]): void {
+    confirmOrigins(addresses.map(originOf));
+    const status = this.status.peek();
+    if (status !== null) this.updateFeeds(status);
   }
 
   feedOf(id: number): NodeFeed | null {
@@ -245,7 +265,8 @@ export class ClusterFeed {
       if (kept.some((feed) => feed.id === id)) return [];
       if (id === this.homeId.peek()) return [new NodeFeed(id, "", this.streams)];
       if (address === null || !this.isAllowedAddress(address)) return [];
-      return [new NodeFeed(id, `${location.protocol}//${address}`, this.streams)];
+      const origin = originOf(address);
+      return mayConnect(origin) ? [new NodeFeed(id, origin, this.streams)] : [];
     });
     if (added.length > 0 || kept.length < known.length) this.feeds.value = [...kept, ...added];
     for (const feed of this.feeds.peek()) {

@@ -65,7 +65,10 @@ export class PageModel {
   /** The node that is shown in detail. */
   readonly shownNode = computed(() => {
     const nodes = this.cluster.nodes.value;
-    const wanted = this.chosenNode.value ?? this.lastLeader.value;
+    const { homeId, unconfirmed } = this.cluster;
+    const leaderId = this.lastLeader.value;
+    const lacksDetails = unconfirmed.value.some(({ id }) => id === leaderId);
+    const wanted = this.chosenNode.value ?? (lacksDetails ? homeId.value : leaderId);
     return nodes.find(({ id }) => id === wanted) ?? nodes[0] ?? null;
   });
   readonly shownFeed = computed(() => {

@@ -30,6 +30,9 @@ export function ChartPanel() {
       chosen={machine}
       draw={(name) => layouts.draw(name)}
     >
+      {node?.connectivity === "indirect" && feed === null && (
+        <p class="aside">The page is not connected to node {nodeName(node.id)}.</p>
+      )}
       {node?.connectivity === "lost" && (
         <p class="aside">
           Node {nodeName(node.id)} does not respond.

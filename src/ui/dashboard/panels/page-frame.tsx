@@ -183,7 +183,30 @@ function Notices() {
           </button>
         </p>
       )}
+      <UnconfirmedMembers />
     </div>
+  );
+}
+
+/** Says what the page lacks while it keeps the token from the other members' addresses. */
+function UnconfirmedMembers() {
+  const { cluster } = usePage();
+  const members = cluster.unconfirmed.value;
+  if (members.length === 0) return null;
+  const addresses = members.map(({ address }) => address);
+  return (
+    <p class="notice" data-notice="unconfirmed">
+      <strong>
+        This page is not connected to node {members.map(({ id }) => nodeName(id)).join(", ")}.
+      </strong>{" "}
+      It cannot show their load, timeline, log entries, budgets or statecharts, or fail over to
+      them. Without TLS, it cannot verify that {addresses.join(", ")}{" "}
+      {members.length === 1 ? "leads" : "lead"} to this cluster; behind a tunnel, another program
+      may be there.{" "}
+      <button type="button" class="quiet" onClick={() => cluster.confirm(addresses)}>
+        Send my credentials there and connect
+      </button>
+    </p>
   );
 }
 
