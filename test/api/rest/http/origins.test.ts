@@ -167,3 +167,41 @@ describe("Origin", () => {
     expect(response.headers.get("vary")).toBe("Accept, Origin");
   });
 });
+
+describe("a request without Origin", () => {
+  const get = async (path: string, headers: Record<string, string>) => {
+    const { send } = testApi({ allowed: { hosts: [], origins: ["https://app.test"] } });
+    await send("PUT", "/v1/kv/present", { body: "x" });
+    return send("GET", path, { headers: { "User-Agent": "Mozilla/5.0", ...headers } });
+  };
+
+  test.each([
+    ["cross-site", "object"],
+    ["same-site", "script"],
+    ["cross-site", "document"],
+  ])("from a %s page's %s is refused, whether or not the key exists", async (site, dest) => {
+    for (const path of ["/v1/kv/present", "/v1/kv/absent", "/get/present"]) {
+      const response = await get(path, { "Sec-Fetch-Site": site, "Sec-Fetch-Dest": dest });
+      expect(response.json()).toMatchObject({ status: 403, code: "forbidden_origin" });
+    }
+  });
+
+  test.each([
+    ["/v1/kv/present", { "Sec-Fetch-Site": "none" }],
+    ["/v1/kv/present", { "Sec-Fetch-Site": "same-origin" }],
+    ["/v1/kv/present", { "Sec-Fetch-Site": "cross-site", Referer: "https://app.test/page" }],
+    ["/v1/kv/present", { Referer: "https://app.test/page" }],
+    ["/v1/kv/present", { "User-Agent": "curl/8" }],
+    ["/metrics", { "Sec-Fetch-Site": "cross-site" }],
+    ["/livez", {}],
+  ])("for %s with %j is served without restrictions", async (path, sent) => {
+    const { headers, status } = await get(path, sent);
+    expect([status, headers.get("cross-origin-resource-policy")]).toEqual([200, null]);
+  });
+
+  test.each(["present", "absent"])("of unknown site cannot embed the %s key", async (key) => {
+    const { headers } = await get(`/v1/kv/${key}`, {});
+    expect(headers.get("cross-origin-resource-policy")).toBe("same-origin");
+    expect(headers.get("x-frame-options")).toBe("DENY");
+  });
+});
