@@ -1,19 +1,28 @@
 /** Turns the bytes of a file or a body into text. */
 import { web } from "./web-globals";
 
-export function markedEncoding(bytes: Uint8Array): "utf-16le" | "utf-16be" | null {
+export type Encoding = "utf-8" | "utf-16le" | "utf-16be";
+
+/** Returns the UTF-16 that a byte order mark announces, or null. */
+export function markedEncoding(bytes: Uint8Array): Encoding | null {
   if (bytes[0] === 0xff && bytes[1] === 0xfe) return "utf-16le";
   return bytes[0] === 0xfe && bytes[1] === 0xff ? "utf-16be" : null;
 }
 
-/** Decodes UTF-8, or the UTF-16 that a byte order mark announces, and drops that mark. */
-export const decodeFile = (bytes: Uint8Array, fatal = false): string =>
-  new web.TextDecoder(markedEncoding(bytes) ?? "utf-8", { fatal }).decode(bytes);
+const fileEncoding = (bytes: Uint8Array): Encoding => markedEncoding(bytes) ?? "utf-8";
 
-/** Like `decodeFile`, but returns null for anything that is not text. */
-export function decodeText(bytes: Uint8Array): string | null {
+/** JSON starts with an ASCII character, so its UTF-16 needs no mark (RFC 4627, section 3). */
+export const jsonEncoding = (bytes: Uint8Array): Encoding =>
+  bytes[0] === 0 ? "utf-16be" : bytes[1] === 0 ? "utf-16le" : fileEncoding(bytes);
+
+/** Drops a byte order mark, and replaces malformed bytes with U+FFFD. */
+export const decodeFile = (bytes: Uint8Array): string =>
+  new web.TextDecoder(fileEncoding(bytes)).decode(bytes);
+
+/** Drops a byte order mark. Returns null if the bytes are malformed or contain a NUL. */
+export function decodeText(bytes: Uint8Array, encoding = fileEncoding(bytes)): string | null {
   try {
-    const text = decodeFile(bytes, true);
+    const text = new web.TextDecoder(encoding, { fatal: true }).decode(bytes);
     return text.includes("\0") ? null : text;
   } catch {
     return null;

@@ -26,6 +26,7 @@ describe("an export equals the imported records", () => {
       CR: CLEAN.replaceAll("\n", "\r"),
       "blank lines and no final newline": `\n \n${RECORDS.join("\n\t\n")}`,
       "UTF-16 from PowerShell": utf16(`\ufeff${CLEAN.replaceAll("\n", "\r\n")}`),
+      "UTF-16 without a BOM": utf16(CLEAN),
       "big-endian UTF-16": utf16(`\ufeff${CLEAN}`).swap16(),
       "an array": `[${RECORDS.join()}]`,
       "an indented array": `[\n${RECORDS.join(",\n").replaceAll(',"', ',\n  "')}\n]\n`,

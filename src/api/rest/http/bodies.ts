@@ -4,7 +4,7 @@ import type { TSchema } from "@sinclair/typebox";
 import { type TypeCheck, TypeCompiler } from "@sinclair/typebox/compiler";
 import type { Clock } from "../../../actors/runtime/clock";
 import { parseDurationMs } from "../../../base/durations";
-import { decodeText, markedEncoding } from "../../../base/text";
+import { decodeText, jsonEncoding, markedEncoding } from "../../../base/text";
 import { invalidRequest, refused } from "../../../model/errors";
 import { LOCK_TTL_MS_DEFAULT, SMALL_BODY_BYTES_MAX } from "../../../model/limits";
 import type { LockRequest } from "../../../model/service-request";
@@ -189,16 +189,17 @@ function throwTruncated(): never {
 }
 
 function decodeJson(bytes: Uint8Array): string {
-  const text = decodeText(bytes);
-  if (text === null) throw notText("JSON", "UTF-8");
+  const encoding = jsonEncoding(bytes);
+  const text = decodeText(bytes, encoding);
+  if (text === null) throw notText("JSON", encoding.toUpperCase());
   return text;
 }
 
 /** Keeps a byte order mark of UTF-8, which is a character of the stored text. */
 function decodeValue(bytes: Uint8Array, contentType: string): string {
   const [, declared = "utf-8"] = /;\s*charset\s*=\s*"?([^\s";]+)/i.exec(contentType) ?? [];
-  // The standard reads this label as Windows-1252, which would garble UTF-8.
-  const charset = markedEncoding(bytes) ?? declared.replace(/^us-ascii$/i, "utf-8");
+  // The standard reads these labels as Windows-1252, which would garble UTF-8.
+  const charset = markedEncoding(bytes) ?? declared.replace(/^(us-)?ascii$/i, "utf-8");
   try {
     const options = { fatal: true, ignoreBOM: /^utf-?8$/i.test(charset) };
     return new TextDecoder(charset as "utf-8", options).decode(bytes);

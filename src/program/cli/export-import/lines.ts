@@ -1,26 +1,30 @@
-/** Decodes a text file line by line, because it can be longer than the longest string. */
-import { decodeText, markedEncoding, NOT_TEXT } from "../../../base/text";
+/** Decodes a file of JSON line by line, because it can be longer than the longest string. */
+import { decodeText, type Encoding, jsonEncoding, NOT_TEXT } from "../../../base/text";
 import { UsageError } from "../exit-codes";
 
 export interface Line {
-  /** Counts from 1. */
+  /** Starts at 1. */
   readonly number: number;
   readonly text: string;
 }
 
-/** Yields the lines without their line feeds. Throws a `UsageError` at the first malformed one. */
+const LF = 0x0a;
+const CR = 0x0d;
+
+/** Yields the lines without their endings. Throws a `UsageError` at the first malformed one. */
 export function* readLines(file: Buffer): Generator<Line> {
-  const bytes = markedEncoding(file) ? Buffer.from(decodeLine(file, 1).text) : file;
+  const encoding = jsonEncoding(file);
+  const bytes = encoding === "utf-8" ? file : Buffer.from(decode(file, encoding, "the file"));
   for (let number = 1, start = 0; start < bytes.length; number++) {
-    const end = bytes.indexOf("\n", start) + 1 || bytes.length;
-    yield decodeLine(bytes.subarray(start, end), number);
-    start = end;
+    let end = start;
+    while (end < bytes.length && bytes[end] !== LF && bytes[end] !== CR) end++;
+    yield { number, text: decode(bytes.subarray(start, end), "utf-8", `line ${number}: the text`) };
+    start = end + (bytes[end] === CR && bytes[end + 1] === LF ? 2 : 1);
   }
 }
 
-function decodeLine(bytes: Uint8Array, number: number): Line {
-  const text = decodeText(bytes);
-  if (text === null)
-    throw new UsageError(`line ${number}: the text ${NOT_TEXT}, and unpack it if it is compressed`);
-  return { number, text: text.trimEnd() };
+function decode(bytes: Uint8Array, encoding: Encoding, subject: string): string {
+  const text = decodeText(bytes, encoding);
+  if (text !== null) return text;
+  throw new UsageError(`${subject} ${NOT_TEXT}, and unpack it if it is compressed`);
 }

@@ -79,7 +79,7 @@ describe("a value", () => {
         [littleEndian, "utf-16"],
         [bigEndian, "UTF-16BE"],
       ] as const) {
-        if (mark) expect(await stored(body, json)).toEqual({ kind: "json", json: value });
+        expect(await stored(body, json)).toEqual({ kind: "json", json: value });
         const marked = { "Content-Type": mark ? "text/plain" : `text/plain; charset=${charset}` };
         expect(await stored(body, marked)).toEqual({ kind: "text", text: value });
       }
