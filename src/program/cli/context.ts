@@ -11,8 +11,8 @@ export interface Context {
   readonly client: Client;
   /** Creates a client for a single endpoint. */
   readonly createClientFor: (endpoint: string) => Client;
-  /** Whether the addresses that the members advertise may be contacted. */
-  readonly mayFollow: (advertised: readonly (string | null)[]) => boolean;
+  /** Whether the token may be sent to an origin that a node advertises. */
+  readonly mayFollow: (advertised: string) => boolean;
   /** The value of `--timeout`. */
   readonly timeoutMs: number | undefined;
   readonly terminal: Terminal;

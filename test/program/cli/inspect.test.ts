@@ -196,24 +196,6 @@ describe("inspect", () => {
 });
 
 describe("why", () => {
-  test("keeps a follower's finding on the last backup if the leader is out of reach", async () => {
-    const cli = new TestCli();
-    const own = (await cli.json(["why"])).out;
-    const facts = [{ about: "backups/last", ok: true, says: "only the leader knows", numbers: {} }];
-    const headers = { "content-type": "application/json", "x-balsa-node": "2" };
-    const view = (await cli.json(["members"])).out;
-    view.members[0].address = "leader:1";
-    const replies = [{ ...own, facts, leader: { ...own.leader, id: 1, ok: true }, node: 2 }, view];
-    cli.network.script(
-      "http://b:2",
-      ...replies.map((body) => () => fakeResponse(200, body, headers)),
-    );
-    cli.network.script("http://leader:1", "refused");
-    const { code, out } = await cli.run(["why", "--endpoints", "b:2"]);
-    expect([code, out]).toEqual([0, expect.stringContaining("only the leader knows")]);
-    expect(cli.network.requests.at(-1)).toContain("leader:1");
-  });
-
   test("prints the summary, the findings and the last election", async () => {
     const cli = new TestCli();
     const { code, out } = await cli.run(["why"], { columns: 80 });

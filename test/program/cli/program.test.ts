@@ -25,14 +25,21 @@ describe("endpoints", () => {
     expect(await requestsFor(["--endpoints", "http://host:7"], environment)).toBe("http://host:7");
   });
 
-  test("the defaults are used with a warning if settings have no effect", async () => {
-    const ignoredSettings = [".env is UTF-16"];
-    const errorOf = async (args: readonly string[], environment: Record<string, string> = {}) =>
-      (await new TestCli().run(["set", "k", "v", ...args], { environment, ignoredSettings })).err;
-    expect(await errorOf([])).toBe("balsa: warning: .env is UTF-16");
-    expect(await errorOf(["--endpoints", A])).toBe("");
-    expect(await errorOf(["--json"])).toBe("");
-    expect(await errorOf([], { BALSA_ENDPOINTS: A })).toBe("");
+  test("the defaults are not used while a variable has no effect", async () => {
+    const ignoredSettings = ["there is no setting BALSA_ENDPOINT"];
+    const run = async (args: readonly string[], environment: Record<string, string> = {}) => {
+      const cli = new TestCli();
+      const { code, err } = await cli.run(["set", "k", "v", ...args], {
+        environment,
+        ignoredSettings,
+      });
+      return [code, err, cli.network.requests.length > 0];
+    };
+    const refused = [2, expect.stringContaining(ignoredSettings[0]), false];
+    expect(await run([])).toEqual(refused);
+    expect(await run(["--json"])).toEqual(refused);
+    expect(await run(["--endpoints", A])).toEqual([0, "", true]);
+    expect(await run([], { BALSA_ENDPOINTS: A })).toEqual([0, "", true]);
   });
 
   test("can be given before the command", async () => {

@@ -304,3 +304,16 @@ describe("arguments", () => {
     expect(out.story).toEqual(parseReport(readFileSync(file, "utf8")).story);
   });
 });
+
+test("without TLS, the token goes only to the addresses in --endpoints", async () => {
+  const report = async (endpoints: string, environment: Record<string, string>) => {
+    const cli = cluster({}, {}, {});
+    const args = ["report", "-", "--endpoints", endpoints];
+    const { err } = await cli.run(args, { environment, wallMs: () => NOW_MS });
+    return { err, hosts: [...new Set(cli.network.requests.map((one) => one.split(" ")[0]))] };
+  };
+  const { err, hosts } = await report("8081,8082", { BALSA_TOKEN: "secret" });
+  expect(hosts).toEqual([urlOf(1), urlOf(2)]);
+  expect(err).toMatch(/node 3: it was not contacted.*--endpoints/);
+  expect((await report("8081", {})).hosts).toEqual([1, 2, 3].map(urlOf));
+});
