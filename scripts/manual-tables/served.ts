@@ -35,6 +35,7 @@ const BACKUPS: BackupSchedule = {
   },
   intervalMs: 3_600_000,
   keep: 1,
+  keepDays: 0,
   writer: "manual",
 };
 

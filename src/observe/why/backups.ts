@@ -1,10 +1,10 @@
-/** Says when the last scheduled backup was stored. */
+/** Says when the last scheduled backup was stored, or that none are scheduled. */
 
 import { duration } from "../../actors/runtime/status-messages";
 import type { HealthCheck, HealthInputs } from "./evidence";
 
 const UNKNOWN = {
-  unscheduled: "no backups are scheduled: give every node --backup-to, unless you take your own",
+  unscheduled: "no backups are scheduled on this node: give every node --backup-to",
   none: "backups are scheduled, but no stored one has been found yet",
   not_leader: "backups are scheduled; only the leader knows when the last one was stored",
 } as const;

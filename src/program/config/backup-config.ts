@@ -1,4 +1,5 @@
 /** Parses the flags for scheduled backups, S3 URLs and the S3 variables. */
+import type { Retention } from "../../actors/backups/backup-names";
 import { isIpAddress } from "../../base/addresses";
 import { expandBarePortUrl } from "../../base/bare-port";
 import { describeBadDuration, parseDurationMs } from "../../base/durations";
@@ -6,12 +7,10 @@ import type { S3Location } from "../../platform/backup-bucket";
 import type { S3Access } from "../../platform/s3-client";
 import { badFlag, type Environment, type Flag, flag } from "./flags";
 
-export interface BackupConfig {
+export interface BackupConfig extends Retention {
   /** A directory, or a folder in a bucket. */
   readonly to: string | S3Location;
   readonly intervalMs: number;
-  readonly keep: number;
-  readonly keepDays?: number;
 }
 
 const INTERVAL_DEFAULT = "1h";
@@ -36,7 +35,7 @@ export const BACKUP_FLAGS: readonly Flag[] = [
     "backup-keep",
     KEEP_DEFAULT,
     "how many scheduled backups are kept",
-    "Without this flag, one backup from each of 14 days is kept too. With it, those are deleted.",
+    `Without this flag, the first backup of each of ${KEEP_DAYS_DEFAULT} days is kept too.`,
   ),
 ];
 
@@ -56,8 +55,8 @@ export function readBackups(given: ReadonlyMap<string, string>): BackupConfig | 
   if (!/^[1-9][0-9]{0,8}$/.test(keep)) {
     throw badFlag(`--backup-keep ${keep} is not a positive number of backups`);
   }
-  const daily = !given.has("backup-keep") && { keepDays: KEEP_DAYS_DEFAULT };
-  return { to: readLocation(to), intervalMs, keep: Number(keep), ...daily };
+  const keepDays = given.has("backup-keep") ? 0 : KEEP_DAYS_DEFAULT;
+  return { to: readLocation(to), intervalMs, keep: Number(keep), keepDays };
 }
 
 /** Parses an `s3://` URL, and returns a path unchanged. Throws `bad_flag` for any other URL. */

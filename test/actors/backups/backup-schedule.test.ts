@@ -25,6 +25,7 @@ function scheduling(intervalMs = 10_000) {
     async upload(name: string, chunks: AsyncIterable<Uint8Array>) {
       for await (const _ of chunks) await state.onChunk();
       state.names.push(name);
+      state.onStored?.();
     },
     async remove(name: string) {
       await state.onRemove?.(name);
@@ -43,7 +44,7 @@ function scheduling(intervalMs = 10_000) {
   };
   const scheduler = new BackupScheduler({
     ...{ clock, raft, projection, source, view: { clusterId: "c" } },
-    schedule: { target, intervalMs, keep: 2 },
+    schedule: { target, intervalMs, keep: 2, keepDays: 0 },
     logger: (level, message, { bytes } = {}) => logger(level, message, facts.push(bytes)),
   });
   scheduler.start();
@@ -226,6 +227,72 @@ test("a repeated retention does not count the files of failed uploads", async ()
   expect(sequencesOf(state.names)).toEqual([3, 4, 5, 6]);
 });
 
+test("the file of a failed upload is never the last backup, and displaces no other", async () => {
+  const { projection, runUntil, scheduler, state } = scheduling();
+  await runUntil(1000);
+  projection.revision++;
+  state.onStored = () => {
+    throw new Error("the bucket has stored 5 of 15 bytes");
+  };
+  await runUntil(26_000);
+  expect(scheduler.lastBackup()).toMatchObject({ revision: 1, isCurrent: false });
+  state.onStored = null;
+  await runUntil(36_000);
+  expect(scheduler.lastBackup()).toMatchObject({ revision: 2, isCurrent: true });
+  expect(sequencesOf(state.names)).toEqual([1, 2, 3, 4, 5]);
+  projection.revision++;
+  await runUntil(46_000);
+  expect(sequencesOf(state.names)).toEqual([5, 6]);
+});
+
+test("a follower stores a change that has no backup after two intervals", async () => {
+  const { projection, raft, runUntil, state } = scheduling();
+  await runUntil(1000);
+  raft.isServing = false;
+  await runUntil(30_000);
+  expect(new Set(state.listedAtMs).size).toBe(1);
+  projection.access.index++;
+  await runUntil(50_000);
+  expect(sequencesOf(state.names)).toEqual([1]);
+  await runUntil(50_250);
+  projection.revision++;
+  await runUntil(70_500);
+  expect([sequencesOf(state.names), state.openCount]).toEqual([[2, 3], 0]);
+});
+
+test("a follower leaves later changes to the leader, and counts its own failures", async () => {
+  const { metric, projection, raft, runUntil, state, take } = scheduling();
+  raft.isServing = false;
+  await runUntil(1000);
+  state.names.push("balsa-c-01-000001-19700101T000000Z-r1-i3.backup");
+  projection.revision++;
+  await runUntil(30_000);
+  expect([state.names.length, state.listedAtMs, take()]).toEqual([1, [20_250], []]);
+  state.error = new Error("no bucket");
+  await runUntil(50_000);
+  expect(take()).toEqual(["error: a scheduled backup failed: no bucket"]);
+  expect(metric("failures_total")).toBe(1);
+});
+
+/** Stores a backup at each of these hours. Returns the hours of the retained ones, oldest first. */
+function retainedHours(hours: readonly number[]) {
+  let backups = [];
+  for (const [at, hour] of hours.entries()) {
+    const position = { revision: at, lastIndex: at };
+    const stored = nextBackup("balsa-c-", backups.at(-1) ?? null, position, hour * 3_600_000);
+    const names = [...backups, stored].map(({ name }) => name);
+    const expired = findExpired(names, stored, { keep: 2, keepDays: 3 });
+    backups = [...backups, stored].filter(({ name }) => !expired.includes(name));
+  }
+  return backups.map(({ wallMs }) => wallMs / 3_600_000);
+}
+
+test("retention keeps the first backup of each of the last days that have one", () => {
+  const hourly = Array.from({ length: 110 }, (_, hour) => hour);
+  expect(retainedHours(hourly)).toEqual([48, 72, 96, 108, 109]);
+  expect(retainedHours([...hourly, 9000, 9001, 9002, 9003])).toEqual([72, 96, 9000, 9002, 9003]);
+});
+
 const DRILL = "balsa-drill-01-000001-19700101T000005Z-r90-i90.backup";
 
 test("an idle cluster reveals another one within a minute, with a single backup", async () => {
@@ -301,5 +368,5 @@ test("a state behind the newest backup starts a series, which leaves the others 
     ({ name }) => `${name}.x.partial`,
   );
   const names = [first.name, second.name, restarts[0].name, ...partials, "balsa-c-notes"];
-  expect(findExpired(names, second, 1)).toEqual([first.name, partials[0]]);
+  expect(findExpired(names, second, { keep: 1, keepDays: 0 })).toEqual([first.name, partials[0]]);
 });

@@ -1,7 +1,7 @@
 /** The backup schedule, its metrics, and backups at an earlier revision. */
 import { drainMicrotasks } from "bun:jsc";
 import { describe, expect, test } from "bun:test";
-import { findFork } from "../../../src/actors/backups/backup-names";
+import { findBackups, findFork } from "../../../src/actors/backups/backup-names";
 import { RequestError } from "../../../src/model/errors";
 import { textToKey } from "../../../src/model/key";
 import type { Backup } from "../../../src/model/request";
@@ -17,7 +17,7 @@ const INTERVAL_MS = 5000;
 function scheduled(nodes = 1) {
   const cluster = new SimulatedCluster({ seed: 1, nodes });
   cluster.runMicrotasks = drainMicrotasks;
-  const store = new BackupStore(cluster, { intervalMs: INTERVAL_MS, keep: 2 });
+  const store = new BackupStore(cluster, { intervalMs: INTERVAL_MS, keep: 2, keepDays: 0 });
   const kit = new Simulation(cluster);
   cluster.boot();
   kit.until(() => store.uploads.length === 1);
@@ -82,6 +82,13 @@ describe("missing backups", () => {
     for (const text of "abcdefghij") change(text);
     expect(store.uploads.length).toBeGreaterThan(9);
     expect(store.backups.length).toBeLessThanOrEqual(5);
+  });
+
+  test("followers store none while the leader's backups arrive", () => {
+    const { change, kit, store } = scheduled(3);
+    for (const text of "abcdefgh") change(text);
+    const writers = findBackups(store.uploads.slice(1)).map(({ writer }) => writer);
+    expect(writers).toEqual(Array(8).fill(`home${kit.leader().id}`));
   });
 
   test("every node reports a voter without a schedule", () => {

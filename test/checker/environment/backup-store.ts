@@ -24,6 +24,8 @@ export class BackupStore {
   listingLagMs: () => number = () => 0;
   /** The nodes that start without a schedule. */
   readonly unscheduled = new Set<number>();
+  /** The nodes that currently use a local directory in place of this target. */
+  readonly unmounted = new Set<number>();
   /** Where the nodes run. Nodes that start with another value act like clones of their disks. */
   site = "home";
   fault: (call: TargetCall) => TargetFault = () => null;
@@ -37,7 +39,7 @@ export class BackupStore {
     const backupsOf = ({ id }: { readonly id: number }, clock: Clock) =>
       this.unscheduled.has(id)
         ? null
-        : { ...settings, target: this.#connect(clock), writer: `${this.site}${id}` };
+        : { ...settings, target: this.#mount(id, clock), writer: `${this.site}${id}` };
     Object.assign(cluster.recipe, { backupsOf });
   }
 
@@ -52,6 +54,23 @@ export class BackupStore {
     const read = (position: number, length: number) => bytes.slice(position, position + length);
     const file = { path: name, size: () => bytes.length, read };
     return loadSnapshot({ file, expected: {}, makeProjection: () => new KvProjection() }).state;
+  }
+
+  #mount(id: number, clock: Clock): BackupTarget {
+    const shared = this.#connect(clock);
+    const names = new Set<string>();
+    const local: Omit<BackupTarget, "location"> = {
+      list: async (prefix) => [...names].filter((name) => name.startsWith(prefix)),
+      remove: async (name) => void names.delete(name),
+      upload: async (name) => void names.add(name),
+    };
+    const current = () => (this.unmounted.has(id) ? local : shared);
+    return {
+      location: shared.location,
+      list: (prefix) => current().list(prefix),
+      remove: (name) => current().remove(name),
+      upload: (name, chunks) => current().upload(name, chunks),
+    };
   }
 
   /** The calls of a process that has died never complete, because its clock has stopped. */

@@ -6,14 +6,14 @@ import {
 } from "../../../src/actors/backups/backup-names";
 import { BackupPruner } from "../../../src/actors/backups/backup-pruner";
 import { BackupRun } from "../../../src/actors/backups/backup-run";
-import { BACKUP_STALL_MS } from "../../../src/actors/backups/backup-scheduler";
+import { BACKUP_STALL_MS, BackupScheduler } from "../../../src/actors/backups/backup-scheduler";
 import { KeyVersions } from "../../../src/store/kv/key-versions";
 import { BACKUP_NOT_REPEATED, BACKUP_UP_TO_DATE, BACKUPS_RETAINED } from "../check-names";
 import { BackupStore } from "../environment/backup-store";
 import { type Mutant, replace } from "./mutant";
 import type { Script, Stage } from "./script";
 
-const SETTINGS = { intervalMs: 1000, keep: 2 };
+const SETTINGS = { intervalMs: 1000, keep: 2, keepDays: 0 };
 
 /** Restarts the nodes with a backup schedule. */
 function startBackups({ kit, run }: Stage): BackupStore {
@@ -314,6 +314,27 @@ const replacedValuesSummed: Mutant = {
   },
 };
 
+const followersTrustLeader: Mutant = {
+  id: "backups-left-to-unmounted-leader",
+  bug: "Only the leader stores backups, so the share gets none while the leader has not mounted it.",
+  source: "Balsa 0.13.0",
+  caughtBy: [BACKUP_UP_TO_DATE],
+  patches: (countCall) => [replace(BackupScheduler.prototype, "checkAsFollower", () => countCall)],
+  script: {
+    seedsMax: 1,
+    play(stage) {
+      const { kit } = stage;
+      const store = startBackups(stage);
+      writeAndBackUp(stage, store, "mounted");
+      store.unmounted.add(kit.leader().id);
+      for (const text of "abcd") writeAndBackUp(stage, store, text);
+      store.unmounted.clear();
+      writeAndBackUp(stage, store, "mounted again");
+      stage.demand(BACKUPS_RETAINED, () => store.files.size === SETTINGS.keep, 1000);
+    },
+  },
+};
+
 export const backupMutants: readonly Mutant[] = [
   deletedBeforeUpload,
   uploadNeverTimesOut,
@@ -324,4 +345,5 @@ export const backupMutants: readonly Mutant[] = [
   otherClustersIgnored,
   otherClockIgnored,
   replacedValuesSummed,
+  followersTrustLeader,
 ];

@@ -21,6 +21,7 @@ test("reads a directory or a bucket, with defaults", () => {
     to: { bucket: "b", path: "x/y" },
     intervalMs: 300_000,
     keep: 1,
+    keepDays: 0,
   });
 });
 

@@ -15,7 +15,7 @@ function store(keep: number, ...positions: [number, number][]) {
   for (const [at, [revision, lastIndex]] of positions.entries()) {
     const [newest = null] = findAllBackups(names);
     const stored = nextBackup("balsa-c-", newest, { revision, lastIndex }, at * 1000, "w");
-    const expired = findExpired([...names, stored.name], stored, keep);
+    const expired = findExpired([...names, stored.name], stored, { keep, keepDays: 0 });
     names = [...names, stored.name].filter((name) => !expired.includes(name));
   }
   return findAllBackups(names).map((one) => ({ ...one, path: `r${one.revision}` }));
