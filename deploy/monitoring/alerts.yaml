@@ -169,13 +169,11 @@ groups:
         annotations:
           summary: "Changes to {{ $labels.job }} have had no backup for {{ $value | humanizeDuration }}."
       - alert: BalsaBackupNotScheduled
-        expr: >-
-          (balsa_build_info unless on (namespace, job, instance) balsa_backup_interval_seconds)
-          and on (namespace, job) max_over_time(balsa_backup_interval_seconds[7d])
+        expr: balsa_build_info unless on (namespace, job, instance) balsa_backup_interval_seconds
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.instance }} has no --backup-to, so backups stop while it leads."
+          summary: "{{ $labels.instance }} has no --backup-to, so it stores no backups."
       - alert: BalsaCertificateExpiring
         expr: balsa_certificate_expiry_timestamp_seconds - time() < 14 * 86400
         for: 10m
