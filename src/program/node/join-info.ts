@@ -1,16 +1,21 @@
 /** Decides which cluster a node with `--id` founds or joins. */
 import type { Logger } from "../../actors/runtime/logger";
+import { deriveClusterId } from "../../assembly/cluster-id";
 import type { JoinInfo } from "../../assembly/node-setup";
+import { assert } from "../../base/assert";
 import { peerOf } from "../../model/enrollment";
-import type { Address } from "../../model/types";
+import type { Address, Member } from "../../model/types";
+import { bunClock } from "../../platform/clock";
 import type { DataDirectory } from "../../platform/files";
 import type { NodeCertificates } from "../../platform/net/certificate-files";
 import { IDENTITY_FILE } from "../../store/directory/identity";
 import type { Config } from "../config/config";
 import { readJoinToken } from "../config/initial-accounts";
-import { findEarlierCluster, RECHECK_MS } from "../founding/earlier-cluster";
+import { createLister } from "../founding/earlier-cluster";
+import { awaitSafeFounding } from "../founding/empty-founder";
 import { createFounderJoinInfo } from "../founding/founding";
 import { awaitMembership, fetchMembers } from "../founding/join";
+import { checkS3Access } from "../recovery/backups";
 import { tcpProbe } from "../recovery/live-members";
 import type { StartupProbes } from "./startup-probes";
 
@@ -18,27 +23,6 @@ interface JoinDependencies {
   readonly certificates: NodeCertificates;
   readonly logger: Logger;
   readonly probes: StartupProbes;
-}
-
-/** While `--backup-to` has backups, an empty founder waits for its volume or a running founder. */
-async function awaitEarlierCluster(
-  config: Config,
-  directory: DataDirectory,
-  { logger, probes }: Omit<JoinDependencies, "certificates">,
-): Promise<void> {
-  const self = config.founders?.find(({ id }) => id === config.nodeId);
-  const others = config.founders?.filter((founder) => founder !== self) ?? [];
-  for (let round = 0; self !== undefined && !directory.exists(IDENTITY_FILE); round++) {
-    const reason = await findEarlierCluster(config, process.env);
-    if (reason === null) return;
-    const probe = tcpProbe(config.peerCertificate);
-    const replies = await Promise.all(others.map((other) => probe(peerOf(self), peerOf(other))));
-    if (replies.some((reply) => reply?.kind === "member")) return;
-    if (round === 0) logger("warn", reason);
-    if (config.restoreFile !== null) return;
-    await probes.report(reason);
-    await Bun.sleep(RECHECK_MS);
-  }
 }
 
 /**
@@ -51,10 +35,11 @@ export async function resolveJoinInfo(
 ): Promise<JoinInfo | null> {
   const { acceptsPlain, clusterToken, founders, join: addresses, nodeId } = config;
   const { electionTimeoutMs } = config.timing;
-  await awaitEarlierCluster(config, directory, { logger, probes });
   const isFirstStart = !directory.exists(IDENTITY_FILE);
   if (founders !== null) {
-    return createFounderJoinInfo({ founders, clusterToken, nodeId, isFirstStart });
+    const joinInfo = createFounderJoinInfo({ founders, clusterToken, nodeId, isFirstStart });
+    if (isFirstStart) await awaitFounding(config, founders, directory, { logger, probes });
+    return joinInfo;
   }
   if (addresses === null || !isFirstStart) return null;
   const pause = (delayMs: number) => Bun.sleep(delayMs);
@@ -70,5 +55,32 @@ export async function resolveJoinInfo(
     fetchMembers: queryMembers,
     pause,
     onWaiting: (reason) => probes.report(reason),
+  });
+}
+
+function awaitFounding(
+  config: Config,
+  founders: readonly Member[],
+  directory: DataDirectory,
+  { logger, probes }: Omit<JoinDependencies, "certificates">,
+): Promise<void> {
+  const { backups, clusterToken, mustRestore, nodeId, peerCertificate, restoreFile } = config;
+  const environment = process.env;
+  checkS3Access(backups, environment);
+  const self = founders.find(({ id }) => id === nodeId);
+  assert(self !== undefined, "a founder is among the founders");
+  const others = founders.filter((founder) => founder !== self);
+  const query = (other: Member) => tcpProbe(peerCertificate)(peerOf(self), peerOf(other));
+  const evidence = { abandonedClusters: [], backups, mustRestore, restoreFile };
+  return awaitSafeFounding({
+    clusterId: deriveClusterId(clusterToken, founders),
+    mustRestore,
+    restoreFile,
+    logger,
+    hasData: () => directory.exists(IDENTITY_FILE),
+    listBackups: createLister(evidence, { clock: bunClock, environment, logger }),
+    queryOtherFounders: () => Promise.all(others.map(query)),
+    onWaiting: (reason) => probes.report(reason),
+    pause: (delayMs) => Bun.sleep(delayMs),
   });
 }

@@ -120,6 +120,10 @@ export function describeEarlierSeries(
   return `${latest.path} is from a later series, so it may lack writes of ${earlier.path}`;
 }
 
+/** Whether a file is named like a backup, packed or not. */
+export const isBackupName = (name: string): boolean =>
+  name.endsWith(".backup") || PACKED_BACKUP.test(name);
+
 /** Finds compressed and encrypted backups by their names, in a map of names to paths. */
 export const findPacked = (paths: ReadonlyMap<string, string>): readonly UnscheduledBackup[] =>
   [...paths]
