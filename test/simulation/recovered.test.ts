@@ -1,6 +1,7 @@
 /** `balsa recover` on the wrong node. */
 import { expect, test } from "bun:test";
 import { simulate } from "../../src/simulation/cluster/simulation";
+import { playLostRelease } from "../checker/lost-release";
 import { Fork, playFailover, playRecovery, recoverNode } from "../checker/recovery";
 
 for (const streams of [false, true])
@@ -21,6 +22,10 @@ for (const streams of [false, true])
 
 test("old nodes that boot after a failover name the recovery, and advise no other", () => {
   expect(() => playFailover("1")).not.toThrow();
+});
+
+test("a lock whose release was lost ends after one TTL, although it is renewed", () => {
+  expect(() => playLostRelease("1")).not.toThrow();
 });
 
 test("an old node that joins the recovered cluster warns of the writes in its old files", () => {

@@ -17,6 +17,10 @@
  * 5. Revoke. After an expiry or a client's request, `lease-commands.ts` deletes the keys at one
  *    revision, and then the lease.
  *
+ * A restore or a recovery *retires* the leases of locks: it sets their TTL to 0 in the snapshot
+ * that it writes. `renewals.ts` leaves them out of its entries, so they expire at their deadline.
+ * If a node that lacks that snapshot proposes one anyway, the entry only ends the lease early.
+ *
  * A failover changes no deadline. The new leader has this table, and continues the log clock
  * (`actors/raft/cluster-time.ts`).
  */

@@ -1,15 +1,18 @@
 /** Bugs in the recovery from a damaged log or a lost majority. */
 import { assign } from "xstate";
 import { Handshake } from "../../../src/actors/links/handshake";
+import { Renewals } from "../../../src/actors/writes/renewals";
 import { enrollmentMachine } from "../../../src/machines/enrollment/enrollment.machine";
 import type { Survey } from "../../../src/machines/enrollment/survey";
 import { isSuccessor } from "../../../src/model/lineage";
 import { initialSlot } from "../../../src/store/directory/hard-state-slot";
 import { Survivor } from "../../../src/store/directory/survivor";
 import { KvProjection } from "../../../src/store/kv/kv-projection";
+import { KvState } from "../../../src/store/kv/kv-state";
 import { LogReplay } from "../../../src/store/log/log-replay";
 import {
   HISTORIES_APART,
+  LOCKS,
   NO_SECOND_RECOVERY,
   NO_SIDE_CHOSEN,
   NO_UNEXPECTED_STOP,
@@ -17,8 +20,10 @@ import {
   REVISIONS_RISE,
 } from "../check-names";
 import { coveredDamage, playLostMajority } from "../log-damage";
+import { playLostRelease } from "../lost-release";
 import { playFailover, playRecovery } from "../recovery";
 import { type Mutant, replace } from "./mutant";
+import type { Script } from "./script";
 
 const acceptsOldSide: Mutant = {
   id: "recovery-accepts-old-side",
@@ -129,6 +134,41 @@ const revisionsRepeated: Mutant = {
   script: { seedsMax: 1, play: ({ run }) => playLostMajority(run.scenario.seed, false) },
 };
 
+const lostRelease: Script = { seedsMax: 2, play: ({ run }) => playLostRelease(run.scenario.seed) };
+
+const releasedLockReturns: Mutant = {
+  id: "recovery-returns-released-lock",
+  bug: "A recovery keeps the leases of locks, so renewals keep a released lock held.",
+  source: "Balsa 0.13.0",
+  caughtBy: [LOCKS],
+  patches: (countCall) => [
+    replace<KvState["setLease"]>(
+      KvState.prototype,
+      "setLease",
+      (original) =>
+        function (this: KvState, lease) {
+          countCall();
+          if (lease.ttlMs > 0) original.call(this, lease);
+        },
+    ),
+  ],
+  script: lostRelease,
+};
+
+const retiredLeaseProposed: Mutant = {
+  id: "retired-lease-proposed",
+  bug: "The renewal of a retired lease enters the log, which frees its lock before the deadline.",
+  source: "ours: a rival waits until the holder has stopped",
+  caughtBy: [LOCKS],
+  patches: (countCall) => [
+    replace(Renewals.prototype, "isRetired", () => () => {
+      countCall();
+      return false;
+    }),
+  ],
+  script: lostRelease,
+};
+
 export const recoveryMutants: readonly Mutant[] = [
   acceptsOldSide,
   prefersRecovered,
@@ -136,4 +176,6 @@ export const recoveryMutants: readonly Mutant[] = [
   coveredDamageStops,
   damagedLogIgnored,
   revisionsRepeated,
+  releasedLockReturns,
+  retiredLeaseProposed,
 ];

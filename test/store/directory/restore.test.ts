@@ -2,12 +2,19 @@ import { describe, expect, test } from "bun:test";
 import { provisionalId } from "../../../src/model/cluster-id";
 import { StartupError } from "../../../src/model/errors";
 import { HISTORY_LEVEL } from "../../../src/model/levels";
-import { accountId, clusterId, diskId, logIndex, revision } from "../../../src/model/types";
+import {
+  accountId,
+  clusterId,
+  diskId,
+  leaseId,
+  logIndex,
+  revision,
+} from "../../../src/model/types";
 import type { StoreOptions } from "../../../src/store/directory/open-store";
-import { RESTORE_STEP } from "../../../src/store/directory/restore";
+import { checkClock, RESTORE_STEP } from "../../../src/store/directory/restore";
 import { KvProjection } from "../../../src/store/kv/kv-projection";
 import { randomFrom } from "../../support/seeded-random";
-import { AppliedLog } from "../kv/applied-log";
+import { AppliedLog, setCommand } from "../kv/applied-log";
 import { collectItems, foldOf, SnapshotRig, snapshotOf, sourceOf } from "../snapshots/snapshot-rig";
 import { founders } from "../store-rig";
 
@@ -65,6 +72,37 @@ describe("a directory restored from a backup", () => {
     const restoreFrom = sourceOf(snapshotOf(old, { clusterId: clusterId("old") }).bytes);
     const { projection } = new SnapshotRig({ ...options, restoreFrom }).open();
     expect(projection.access.access).toEqual(access);
+  });
+
+  test("retires the leases of locks after one full TTL, also if it is restored again", () => {
+    const old = new KvProjection();
+    const log = new AppliedLog(old);
+    log.command({ op: "raiseLevel", idempotencyKey: null, level: HISTORY_LEVEL });
+    const startMs = log.timeMs;
+    for (const [id, key] of [
+      [26, "lock/1a"],
+      [27, "election/27"],
+      [28, "services/a"],
+    ] as const) {
+      const lease = leaseId(id);
+      log.command({ op: "grant", idempotencyKey: null, lease, ttlMs: 9000 });
+      const set = setCommand(key, "");
+      log.command({ ...set, success: [{ ...set.success[0], lease }] });
+    }
+    log.timeMs += 4000;
+    log.noop();
+    const restore = (state: KvProjection) => {
+      const restoreFrom = sourceOf(snapshotOf(state, { clusterId: clusterId("old") }).bytes);
+      return new SnapshotRig({ ...options, restoreFrom }).open().projection;
+    };
+    for (const restored of [restore(old), restore(restore(old))]) {
+      expect(collectItems(restored)).toEqual(collectItems(old));
+      expect([26, 27, 28].map((id) => restored.leases.get(leaseId(id)))).toMatchObject([
+        { ttlMs: 0, deadlineMs: startMs + 13_000 },
+        { ttlMs: 0, deadlineMs: startMs + 13_000 },
+        { ttlMs: 9000, deadlineMs: startMs + 9000 },
+      ]);
+    }
   });
 
   test("has no history, so an old watch cannot silently miss changes", () => {
@@ -225,4 +263,9 @@ test("a start without --restore ignores the remains of an interrupted restore", 
     expect(projection.size).toBe(0);
     expect(rig.names).toEqual([]);
   }
+});
+
+test("a clock from before 2025 is refused", () => {
+  expect(() => checkClock(Date.UTC(2024, 11, 31))).toThrow(/shows 2024-12-31.*set the clock/);
+  expect(() => checkClock(Date.UTC(2025, 0, 2))).not.toThrow();
 });
