@@ -60,7 +60,7 @@ test("directories that number their own backups have one history", () => {
   const next = nextBackup("balsa-c-", findPredecessor(names), { revision: 7, lastIndex: 11 }, 0);
   expect([next.series, next.sequence]).toEqual([1, 6]);
   const partial = `${local("a", 9, 2, [5, 8])}.x.partial`;
-  expect(findExpired([...names, partial, next.name], next, 2)).toEqual([
+  expect(findExpired([...names, partial, next.name], next, { keep: 2, keepDays: 0 })).toEqual([
     names[1],
     names[0],
     partial,
