@@ -3,6 +3,7 @@
  * `docs/applications/embedding.md`.
  */
 import { resolve } from "node:path";
+import type { StreamNetwork } from "../actors/links/stream";
 import type { Clock } from "../actors/runtime/clock";
 import { formatAddress, isWildcard, parseHostAndPort } from "../base/addresses";
 import { type Client, type ClientOptions, createClient } from "../client/index";
@@ -144,6 +145,7 @@ class EmbeddedNode {
       writeLog: (line) => this.#log(line.trimEnd()),
       onFatal: (error) => this.#fail(error),
       onRemoved: (line) => this.#fail(new Error(line), line),
+      wrapNetwork: config.peer?.port === 0 ? withoutPort : undefined,
     }).catch((error) => this.#abandonStart(error));
     return this.#running;
   }
@@ -264,6 +266,15 @@ function readConfig(options: ServerOptions): Config {
   if (invocation.kind !== "run") throw badFlag(`--${invocation.kind} does not start a node`);
   return invocation.config;
 }
+
+/**
+ * No member can find a peer port that changes with each start, as that of a node that runs alone.
+ * It stays closed, because a local program could use it to bypass the accounts.
+ */
+const withoutPort = (network: StreamNetwork): StreamNetwork => ({
+  ...network,
+  listen: (address) => ({ address, stop() {} }),
+});
 
 function urlOf({ api, apiCertificate }: Config, bound: string): string {
   const host = isWildcard(api.host) ? "127.0.0.1" : api.host;

@@ -1,9 +1,11 @@
 /** `balsa/server`: a real node inside this process. */
-import { afterAll, expect, test } from "bun:test";
+import { afterAll, expect, spyOn, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { startServer } from "balsa/server";
+import { requestAdminReset } from "../../src/platform/admin-reset";
+import { freePort } from "../cluster/harness/ports";
 
 const folder = mkdtempSync(join(tmpdir(), "balsa-embedded-"));
 afterAll(() => rmSync(folder, { recursive: true }));
@@ -29,6 +31,37 @@ test("serves a client, closes with a watch open, and reopens its data", async ()
   await using second = await startServer({ data, log });
   expect((await second.client.get("a"))?.value).toBe("durable");
 });
+
+test("a node that runs alone opens no peer port", async () => {
+  const listen = spyOn(Bun, "listen");
+  try {
+    await using balsa = await startServer({ data: join(folder, "alone"), log });
+    await balsa.client.set("a", 1);
+    expect(listen).not.toHaveBeenCalled();
+    const flags = ["--peer", `127.0.0.1:${freePort()}`];
+    await using _ = await startServer({ data: join(folder, "member"), flags, log });
+    expect(listen).toHaveBeenCalled();
+  } finally {
+    listen.mockRestore();
+  }
+});
+
+test("another address needs protection, and a lost password is reset once", async () => {
+  const data = join(folder, "reset");
+  await expect(startServer({ data, api: "0.0.0.0:0" })).rejects.toThrow("--insecure");
+  const startAs = (password: string) =>
+    startServer({ data, log, client: { token: `admin:${password}` } });
+  await expect(requestAdminReset(data, "second")).rejects.toThrow("not a node's data directory");
+  await (await startAs("first")).close();
+  await requestAdminReset(data, "second");
+  {
+    await using balsa = await startAs("second");
+    expect((await fetch(`${balsa.url}/get/a`)).status).toBe(401);
+    await balsa.client.accounts.setPassword("admin", "third");
+  }
+  await using balsa = await startAs("third");
+  expect((await balsa.client.accounts.list()).enabled).toBe(true);
+}, 30_000);
 
 test("a failed start reports its cause and releases the directory", async () => {
   await using running = await startServer({ data: join(folder, "running"), log });

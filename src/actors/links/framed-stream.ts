@@ -54,6 +54,10 @@ export class FramedStream implements StreamHandlers {
     return this.stream?.checkCertificate?.(claim) ?? null;
   }
 
+  isCertifiedAs(name: string): boolean {
+    return this.stream?.isCertifiedAs?.(name) ?? false;
+  }
+
   /** Returns a refusal if the TLS certificate does not match the node at `address`. */
   identify({ naming, nodeId }: Hello, address: Address, trustsName: boolean): Refusal | null {
     const detail =

@@ -17,7 +17,12 @@ import { FramedStream, type FrameHandlers } from "./framed-stream";
 import type { LinkEnvironment } from "./link-environment";
 import type { NodeClaim } from "./stream";
 
-export type InquiryHandler = (inquiry: Inquiry, reply: (reply: InquiryReply) => void) => void;
+/** `isCertified` is true if the sender's certificate was issued for the name that it claims. */
+export type ReceivedInquiry = Inquiry & { readonly isCertified: boolean };
+export type InquiryHandler = (
+  inquiry: ReceivedInquiry,
+  reply: (reply: InquiryReply) => void,
+) => void;
 
 const IDLE_HANDLERS = { onOpen() {}, onBytes() {}, onDrained() {} };
 
@@ -72,7 +77,8 @@ export function answerInquiry(
     stream.finish();
   };
   const mismatch = stream.checkCertificate(inquiry);
-  if (mismatch === null) handle(inquiry, reply);
+  const isCertified = inquiry.name !== undefined && stream.isCertifiedAs(inquiry.name);
+  if (mismatch === null) handle({ ...inquiry, isCertified }, reply);
   else reply({ kind: "failed", reason: mismatch });
 }
 

@@ -33,6 +33,8 @@ export interface ByteStream {
    * mismatch, or null. Not implemented by networks without TLS.
    */
   checkCertificate?(claim: NodeClaim): string | null;
+  /** Whether the remote end has a certificate that was issued for the node with this name. */
+  isCertifiedAs?(name: string): boolean;
 }
 
 /** Stream callbacks. None is called after the stream has closed or was terminated. */

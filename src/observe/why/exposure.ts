@@ -1,21 +1,27 @@
-/** Detects client ports that are exposed without TLS or authentication. */
+/** Reports the protections that `--insecure` has waived, and that are really missing. */
 
-/** How the client ports are configured. */
+/** What the flags leave open to other machines. */
 export interface Reachability {
-  /** Whether other machines can connect to them. */
-  readonly isReachable: boolean;
-  readonly hasTls: boolean;
+  /** Whether they reach a client port without a client certificate. */
+  readonly admitsAnyone: boolean;
+  readonly hasPlainClients: boolean;
+  readonly hasPlainPeers: boolean;
 }
 
 /** Returns a warning, or null if the ports are local or fully protected. */
 export function describeExposure(
-  { hasTls, isReachable }: Reachability,
+  { admitsAnyone, hasPlainClients, hasPlainPeers }: Reachability,
   needsAccounts: boolean,
 ): string | null {
-  if (!isReachable || (hasTls && needsAccounts)) return null;
-  const missing = [...(hasTls ? [] : ["TLS"]), ...(needsAccounts ? [] : ["accounts"])];
-  return (
-    `clients on other machines reach this node without ${missing.join(" and ")}: ` +
-    "keep its ports on a private network, or see docs/operations/security.md"
-  );
+  const missing = [
+    ...(hasPlainClients ? ["TLS"] : []),
+    ...(admitsAnyone && !needsAccounts ? ["accounts"] : []),
+  ].join(" and ");
+  const risks = [
+    ...(missing ? [`clients on other machines reach this node without ${missing}`] : []),
+    ...(hasPlainPeers ? ["anyone who reaches the peer port can act as a node"] : []),
+  ];
+  if (risks.length === 0) return null;
+  const advice = "keep its ports on a private network, or see docs/operations/security.md";
+  return `${risks.join(", and ")}: ${advice}`;
 }

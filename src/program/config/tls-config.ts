@@ -1,6 +1,6 @@
 /** Parses the TLS flags. */
 import type { CertificatePaths } from "../../base/certificates";
-import { badFlag, CERTS_FLAG, type Flag, flag, readYes } from "./flags";
+import { badFlag, type Flag, flag, readYes } from "./flags";
 
 export interface TlsConfig {
   /** Null if the API does not use TLS. */
@@ -12,7 +12,6 @@ export interface TlsConfig {
 }
 
 export const TLS_FLAGS: readonly Flag[] = [
-  CERTS_FLAG,
   flag(
     "tls-cert",
     "none: no TLS",
@@ -38,7 +37,7 @@ export const TLS_FLAGS: readonly Flag[] = [
     "accept-plain",
     "no",
     "yes also accepts plaintext, during a migration to TLS",
-    "It applies to the API and peer ports.",
+    "It applies to the API and peer ports, which count as unprotected for `--insecure`.",
   ),
 ];
 

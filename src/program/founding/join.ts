@@ -5,6 +5,7 @@ import { Value } from "@sinclair/typebox/value";
 import type { Logger } from "../../actors/runtime/logger";
 import { MemberAnswer, MembersAnswer, type Problem } from "../../api/rest/schemas";
 import type { JoinInfo } from "../../assembly/node-setup";
+import { isLoopback, parseAddress } from "../../base/addresses";
 import type { Credentials } from "../../base/certificates";
 import { authorizationHeader } from "../../client/http/authorization";
 import { StartupError } from "../../model/errors";
@@ -77,6 +78,7 @@ async function joinThrough(address: Address, options: JoinOptions): Promise<Join
 function describeError(error: unknown): string {
   if (!(error instanceof Error)) return String(error);
   const code = "code" in error && typeof error.code === "string" ? error.code : error.message;
+  if (code === "EPROTO") return `${code}; if it has no TLS, write http:// before its address`;
   return code === "ECONNRESET" ? `${code}; if it uses TLS, this node needs certificates` : code;
 }
 
@@ -119,44 +121,31 @@ export interface FetchMembersOptions {
   readonly token?: string | undefined;
   /** This node's certificate and trusted CAs, or null without TLS. */
   readonly credentials?: Credentials | null;
-  /** Whether to fall back to plain HTTP. */
-  readonly acceptsPlain?: boolean;
   /** The upper bound for a round trip. */
   readonly electionTimeoutMs?: number;
 }
 
-/** Fetches the member list over HTTP. Throws an error with a one-line message. */
+/**
+ * Fetches the member list from `host:port`, which may have a scheme. Throws an error with a one-line
+ * message.
+ */
 export async function fetchMembers(
-  address: Address,
-  {
-    acceptsPlain = false,
-    credentials = null,
-    electionTimeoutMs = 0,
-    token,
-  }: FetchMembersOptions = {},
+  address: string,
+  { credentials = null, electionTimeoutMs = 0, token }: FetchMembersOptions = {},
 ): Promise<MembersView> {
-  // One round trip each for TCP, TLS, the request, and the reports that the member gathers.
-  const timeoutMs = Math.max(REQUEST_TIMEOUT_MS, 4 * electionTimeoutMs);
-  const request = (scheme: string, tls = {}) =>
-    fetchOutside(new URL(`${scheme}://${address}/v1/cluster/members`), {
-      ...(token && { headers: { authorization: authorizationHeader(token) } }),
-      signal: AbortSignal.timeout(timeoutMs),
-      // Nodes connect directly, regardless of `http_proxy`.
-      proxy: false,
-      ...tls,
-    });
-  const requestWithTls = ({ ca, ...own }: Credentials) =>
+  const isLocal = isLoopback(parseAddress(address)?.host ?? "");
+  const scheme = credentials !== null || (token && !isLocal) ? "https" : "http";
+  const origin = address.includes("://") ? address : `${scheme}://${address}`;
+  const { ca, ...own }: Partial<Credentials> = credentials ?? {};
+  const response = await fetchOutside(new URL(`${origin}/v1/cluster/members`), {
+    ...(token && { headers: { authorization: authorizationHeader(token) } }),
+    // One round trip each for TCP, TLS, the request, and the reports that the member gathers.
+    signal: AbortSignal.timeout(Math.max(REQUEST_TIMEOUT_MS, 4 * electionTimeoutMs)),
+    // Nodes connect directly, regardless of `http_proxy`.
+    proxy: false,
     // The API may have the certificate of a public authority.
-    request("https", {
-      tls: { ...own, ca: [...rootCertificates, ...(ca ? [ca] : [])], rejectUnauthorized: true },
-    });
-  const response =
-    credentials === null
-      ? await request("http")
-      : await requestWithTls(credentials).catch((error) => {
-          if (acceptsPlain) return request("http");
-          throw error;
-        });
+    tls: { ...own, ca: [...rootCertificates, ...(ca ? [ca] : [])], rejectUnauthorized: true },
+  });
   const body: unknown = await response.json().catch(() => null);
   // Newer releases may add fields.
   const known: unknown = Value.Clean(MembersView, structuredClone(body));

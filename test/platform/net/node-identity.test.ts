@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import { X509Certificate } from "node:crypto";
 import { nodeId } from "../../../src/model/types";
-import { checkNodeIdentity } from "../../../src/platform/net/tls";
+import { checkNodeIdentity, isIssuedForNode } from "../../../src/platform/net/tls";
 import { issue, makeAuthority } from "../../../src/program/cli/certs/x509";
 
 const validity = { notBefore: new Date(0), notAfter: new Date(2 ** 41) };
@@ -24,4 +24,16 @@ test.each([
     authority,
   );
   expect(checkNodeIdentity(new X509Certificate(certificate), claim)).toBe(expected);
+});
+
+test.each([
+  ["node-a", ["node-a"], true],
+  ["node-a", ["10.0.0.1"], true],
+  ["any", ["node-a"], true],
+  ["node-b", ["node-b", "a"], false],
+  ["a", [], false],
+  ["any", ["*.peers.example.com", "a.peers.example.com"], false],
+])("the common name %s with the hosts %j is issued for the node a: %p", (name, hosts, expected) => {
+  const { certificate } = issue({ name, hosts, isServer: true, ...validity }, authority);
+  expect(isIssuedForNode(new X509Certificate(certificate), "a")).toBe(expected);
 });

@@ -166,13 +166,24 @@ describe("fetching the member list over HTTP", () => {
       await expect(fetchMembers(answering(body, status).address)).rejects.toThrow(reason);
     }
   });
-  test("uses this node's certificates, and plain HTTP only where that is accepted", async () => {
+  test("uses this node's certificates, and plain HTTP only for http://", async () => {
     const credentials = credentialsOf({ hosts: ["127.0.0.1"] });
     const secured = answering(added, 200, { ...credentials, requestCert: true });
     expect(await fetchMembers(secured.address, { credentials })).toEqual(added);
     const plain = answering(added);
     await expect(fetchMembers(plain.address, { credentials })).rejects.toThrow();
-    expect(await fetchMembers(plain.address, { credentials, acceptsPlain: true })).toEqual(added);
+    expect(await fetchMembers(`http://${plain.address}`, { credentials })).toEqual(added);
+  });
+  test("sends a token unencrypted only to loopback, or with http://", async () => {
+    const { address, paths } = answering(added);
+    // This reaches the server too, but is not a loopback address.
+    const other = address.replace("127.0.0.1", "0.0.0.0");
+    await expect(fetchMembers(other, { token: "admin:secret" })).rejects.toThrow();
+    expect(paths).toEqual([]);
+    for (const allowed of [address, `http://${other}`]) {
+      expect(await fetchMembers(allowed, { token: "admin:secret" })).toEqual(added);
+    }
+    expect(await fetchMembers(other)).toEqual(added);
   });
   test("bypasses the proxy in the environment", async () => {
     const { address, paths } = answering(added);

@@ -88,7 +88,9 @@ export const accountHandlers: Handlers<
   disableAuth: (caller) =>
     updateAccess(caller, async (access) => {
       if (!caller.environment.needsAccounts) return [{ ...access, isEnabled: false }, {}];
-      const detail = "this node needs accounts: first restart all with --insecure no-accounts";
+      const detail =
+        "this node runs only with authentication: first restart every node with " +
+        "--insecure no-accounts";
       throw refused("access_conflict", detail);
     }),
 

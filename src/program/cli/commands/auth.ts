@@ -3,6 +3,7 @@ import { type CommandUnknownOpts, Option } from "@commander-js/extra-typings";
 import { escapeControls, formatName } from "../../../base/control-characters";
 import { decodePasswordFile, PASSWORD_FILE_LIMIT } from "../../../base/password-file";
 import type { Account, MadeAccount, Rights } from "../../../client/index";
+import { PASSWORD_LENGTH_MAX } from "../../../model/limits";
 import { readLifetime } from "../arguments";
 import { type Context, printResult, type Run } from "../context";
 import { withExamples } from "../examples";
@@ -49,6 +50,7 @@ export function addAuth(program: CommandUnknownOpts, run: Run): void {
     );
   addAccountChangeCommands(auth, run);
   addPasswd(auth, run);
+  addReset(auth, run);
   addRoleCommands(auth, run);
 }
 
@@ -64,6 +66,29 @@ function addPasswd(auth: CommandUnknownOpts, run: Run): void {
         const password = await readPassword(terminal, name);
         const result = await client.accounts.setPassword(name, password, { signal });
         return printResult(context, result, () => `changed the password of ${formatName(name)}\n`);
+      }),
+    );
+}
+
+function addReset(auth: CommandUnknownOpts, run: Run): void {
+  auth
+    .command("reset")
+    .description("on a node's machine: give admin a new password at that node's next start")
+    .addOption(
+      new Option("--data <directory>", "the node's data directory")
+        .env("BALSA_DATA")
+        .makeOptionMandatory(),
+    )
+    .action(({ data }) =>
+      run(async (context) => {
+        const password = await readPassword(context.terminal, "admin");
+        if (password === "" || password.length > PASSWORD_LENGTH_MAX) {
+          throw new UsageError(`a password has 1 to ${PASSWORD_LENGTH_MAX} characters`);
+        }
+        // Other commands start faster without the store.
+        const { requestAdminReset } = await import("../../../platform/admin-reset");
+        await requestAdminReset(data, password);
+        return printResult(context, { data }, () => "restart the node to apply the password\n");
       }),
     );
 }

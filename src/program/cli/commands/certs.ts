@@ -1,7 +1,9 @@
 /** The `certs` command, which creates a private CA and certificates for nodes and clients. */
+import { join } from "node:path";
 import type { CommandUnknownOpts } from "@commander-js/extra-typings";
 import { isWildcard, parseHostAndPort } from "../../../base/addresses";
 import { expandBarePort } from "../../../base/bare-port";
+import { NODE_FOLDER } from "../../../base/node-folder";
 import { isNodeName } from "../../../model/enrollment";
 import { readPositive } from "../arguments";
 import type { CertificateSubject, Issued } from "../certs/folder";
@@ -53,26 +55,27 @@ async function makeCertificates(
   const { CertificateFolder } = await import("../certs/folder");
   const folder = new CertificateFolder(out, context.wallMs());
   const issued = renew === undefined ? folder.add(holders, days) : folder.renew(days);
-  const { files, notAfter, skipped } = issued;
+  const { files, nodeFolders, notAfter, skipped } = issued;
   for (const file of skipped) {
     const reason = "balsa certs did not issue it with this folder's CA";
     context.terminal.printError(`balsa: skipped ${escapeControls(file)}: ${reason}`);
   }
-  folder.writeNodeFolders(files);
-  return printResult(context, { files, not_after: notAfter.toISOString() }, () =>
-    formatIssued(issued, out),
-  );
+  const result = { files, node_folders: nodeFolders, not_after: notAfter.toISOString() };
+  return printResult(context, result, () => formatIssued(issued, out));
 }
 
-function formatIssued({ files, notAfter }: Issued, out: string): string {
-  const end = `valid until ${notAfter.toISOString().slice(0, 10)}`;
-  const hasNewAuthority = files.includes(`${out}/ca.key`);
-  const advice = hasNewAuthority
-    ? `Copy its folder in ${out}/nodes to each node, and start it with --certs FOLDER.\n` +
-      `The password of admin is in ${out}/admin-password.\n` +
-      `Keep ${out}/ca.key safe, and away from the nodes.\n`
-    : "";
-  return `${files.join("\n")}\n${end}\n${advice}`;
+function formatIssued({ files, nodeFolders, notAfter }: Issued, out: string): string {
+  const lines = [...files, `valid until ${notAfter.toISOString().slice(0, 10)}`];
+  if (nodeFolders.length > 0) {
+    lines.push(`Copy each node's folder to it, for --certs: ${nodeFolders.join(" ")}`);
+  }
+  if (files.includes(join(out, "ca.key"))) {
+    lines.push(
+      `The first password of admin is in ${join(out, NODE_FOLDER.password)}.`,
+      `Keep ${join(out, "ca.key")} safe, and away from the nodes.`,
+    );
+  }
+  return `${lines.join("\n")}\n`;
 }
 
 /** Parses the syntax of `--peers` or `--cluster`. Ports are optional and nodes may repeat. */

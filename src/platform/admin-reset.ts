@@ -1,0 +1,35 @@
+/**
+ * A request to reset the administrator, which `balsa auth reset` leaves in a data directory for the
+ * node's next start. Whoever can write there already has all data, so it needs no account. The
+ * file holds the hash of the new password.
+ */
+import { chmodSync, existsSync, readFileSync, renameSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { IDENTITY_FILE } from "../store/directory/identity";
+import type { FileSystem } from "../store/ports";
+import { createCryptography } from "./cryptography";
+
+const RESET_FILE = "admin-reset";
+
+/** Throws if `dataDirectory` is not that of a node. */
+export async function requestAdminReset(dataDirectory: string, password: string): Promise<void> {
+  if (!existsSync(join(dataDirectory, IDENTITY_FILE))) {
+    throw new Error(`${dataDirectory} is not a node's data directory, or this user cannot read it`);
+  }
+  const path = join(dataDirectory, RESET_FILE);
+  const hash = await createCryptography().hashPassword(password);
+  writeFileSync(`${path}.tmp`, hash, { flush: true });
+  // The node must be able to read a file that root has written. Its directory keeps others out.
+  chmodSync(`${path}.tmp`, 0o644);
+  renameSync(`${path}.tmp`, path);
+}
+
+export const hasAdminReset = (files: FileSystem): boolean => files.exists(RESET_FILE);
+
+/** Returns the hash, and durably deletes the request, so that no later start repeats it. */
+export function takeAdminReset(files: FileSystem): string {
+  const hash = readFileSync(files.describe(RESET_FILE), "utf8");
+  files.remove(RESET_FILE);
+  files.syncDirectory();
+  return hash;
+}
