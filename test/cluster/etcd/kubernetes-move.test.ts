@@ -78,6 +78,8 @@ class Operator {
     const command = this.#find("balsa restore")
       .replace("--name a", `--name ${"abc"[id - 1]}`)
       .replaceAll(" 10.0.0.1:", ` 10.0.0.${id}:`)
+      // As in etcd, on loopback. `procedures/security.test.ts` moves to a cluster with `--certs`.
+      .replace(/--certs \S+ /, "")
       .replace("/var/lib/balsa", `data-${id}`);
     const words = this.#localized([command, ...flags, "--log-level error"].join(" "));
     const options = { cwd: this.#folder, env: cleanEnvironment() };

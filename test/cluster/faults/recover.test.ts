@@ -70,7 +70,8 @@ function recoverAsDocumented(nodes: NamedNodes, ...flags: readonly string[]) {
   const page = readFileSync(join(projectRoot, "docs/operations/recovery.md"), "utf8");
   const [, command = ""] = /^1\. Run `balsa (recover .+?)`/m.exec(page) ?? [];
   const { dataDirectory } = nodes.node("b").options;
-  const args = command.split(" ").map((word) => (word === "data/b" ? dataDirectory : word));
+  const plain = command.replace(/--certs \S+ /, "");
+  const args = plain.split(" ").map((word) => (word === "data/b" ? dataDirectory : word));
   return balsa([], [...args, ...flags]);
 }
 

@@ -1,9 +1,10 @@
 /** The application passes beside most procedures, so this shows that each of its parts can fail. */
 import { expect } from "bun:test";
 import { Application } from "./application";
-import { apiOf, procedure, SERVE, start } from "./named-cluster";
+import { apiOf, procedure, SERVE, secure, start } from "./named-cluster";
 
 procedure("each part of the application reports a change to its keys", async (operator) => {
+  await secure(operator);
   start(operator, "a", "", SERVE.replace(/,b=\S+/, ""));
   const client = operator.client(apiOf("a"));
   await using application = await Application.start(client);

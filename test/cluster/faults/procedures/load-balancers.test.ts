@@ -1,7 +1,6 @@
 /** The routes of load-balancers.md. Only addresses and paths are replaced. */
 import { describe, expect } from "bun:test";
 import { randomBytes } from "node:crypto";
-import { readFileSync } from "node:fs";
 import { createClient } from "../../../../src/client/index";
 import { hasPrograms } from "../../../support/requirements";
 import { EVENT_MS_MAX } from "../../../support/timeouts";
@@ -9,41 +8,37 @@ import { runHaproxy, runNginx, serviceConfiguration } from "../../harness/balanc
 import { eventually, pause } from "../../harness/deadline";
 import { freePort } from "../../harness/ports";
 import { Application } from "./application";
-import { apiOf, hostOf, procedure, restart, start } from "./named-cluster";
+import { apiOf, hostOf, INSECURE, procedure, restart, secure, start } from "./named-cluster";
 import { type Operator, section } from "./operator";
 
 /** By then each balancer has noticed a failing health check. */
 const HEALTH_CHECKS_MS = 8000;
 const NGINX = section("load-balancers.md#nginx or an Ingress");
 
-async function startNodes(operator: Operator, etcdPort: number, hasTls: boolean): Promise<void> {
+async function startNodes(operator: Operator, hasTls: boolean): Promise<void> {
   if (hasTls) {
     const hosts = [..."abc"].map((name) => `${name}=10.0.0.${hostOf(name)},${name}=localhost`);
     await operator.run(`balsa certs ${hosts.join()}`);
     await operator.run(section("tls.md#Certificates of clients").command("balsa certs"));
     await operator.run(NGINX.command("balsa certs"));
-    const read = (name: string) => readFileSync(operator.path(`certs/${name}`), "utf8");
-    operator.clientOptions = { ca: read("ca.crt"), cert: read("app.crt"), key: read("app.key") };
+    await secure(operator);
+    const [cert, key] = [operator.read("certs/app.crt"), operator.read("certs/app.key")];
+    Object.assign(operator.clientOptions, { cert, key });
   }
   for (const name of "abc") {
-    const tls =
-      `--tls-cert certs/node-${name}.crt --tls-key certs/node-${name}.key ` +
-      "--peer-tls-ca certs/ca.crt --tls-client-ca certs/ca.crt";
-    const flags = `--quota-bytes 4MiB --etcd 10.0.0.${hostOf(name)}:${etcdPort}`;
-    start(operator, name, hasTls ? `${flags} ${tls}` : flags);
+    const flags = `--quota-bytes 4MiB --etcd 10.0.0.${hostOf(name)}:2379`;
+    start(operator, name, `${flags} ${hasTls ? "--tls-client-ca certs/ca.crt" : INSECURE}`);
   }
   await operator.settled(apiOf("a"), "abc");
 }
 
 /** Starts a balancer for each route, and returns their ports. */
-async function startRoutes(operator: Operator, etcdPort: number, cleanup: DisposableStack) {
+async function startRoutes(operator: Operator, cleanup: DisposableStack) {
   const hasTls = "ca" in operator.clientOptions;
   const run = async (runBalancer: typeof runNginx, text: string) => {
     const port = freePort();
-    const local = operator
-      .localize(text.replace(/\*:\d+/, `127.0.0.1:${port}`))
-      .replace("port 8080", `port ${operator.localize(":8080").slice(1)}`)
-      .replaceAll(":2379", `:${etcdPort}`)
+    const local = text
+      .replace(/\*:\d+/, `127.0.0.1:${port}`)
       .replaceAll("kv.example.com", "localhost")
       .replaceAll("/etc/nginx/kv.", "/etc/nginx/node-a.")
       .replaceAll(/\/etc\/\w+/g, operator.path("certs"));
@@ -77,16 +72,20 @@ async function fillQuota(operator: Operator): Promise<void> {
 
 async function checkRoutes(operator: Operator, hasTls: boolean): Promise<void> {
   using cleanup = new DisposableStack();
-  const etcdPort = freePort();
-  await startNodes(operator, etcdPort, hasTls);
-  const routes = await startRoutes(operator, etcdPort, cleanup);
+  await startNodes(operator, hasTls);
+  const routes = await startRoutes(operator, cleanup);
+  const { token } = operator.clientOptions;
   const request = async (port: number, method: string, path: string, body?: object) => {
     const response = await fetch(`${hasTls ? "https" : "http"}://localhost:${port}${path}`, {
       method,
       tls: operator.clientOptions,
       // Each request needs a new connection, and so a node that passes the health check.
       keepalive: false,
-      ...(body && { body: JSON.stringify(body), headers: { "content-type": "application/json" } }),
+      headers: {
+        "content-type": "application/json",
+        ...(token && { authorization: `Basic ${btoa(token)}` }),
+      },
+      ...(body && { body: JSON.stringify(body) }),
     });
     if (!response.ok) throw new Error(`${method} ${path}: ${await response.text()}`);
     return response.json();
@@ -123,15 +122,14 @@ const hasBalancers = hasPrograms({ haproxy: "haproxy", nginx: "nginx" });
 describe.skipIf(!hasBalancers)("with an application on each route", () => {
   procedure("a rolling restart fails no call", async (operator) => {
     await using running = new AsyncDisposableStack();
-    const etcdPort = freePort();
-    await startNodes(operator, etcdPort, false);
-    const routes = await startRoutes(operator, etcdPort, running.use(new DisposableStack()));
+    await startNodes(operator, false);
+    const routes = await startRoutes(operator, running.use(new DisposableStack()));
     const applications: Application[] = [];
     for (const port of routes.api) {
       const client = createClient({ endpoints: [`localhost:${port}`], timeoutMs: EVENT_MS_MAX });
       applications.push(running.use(await Application.start(client, `${port}/`)));
     }
-    await restart(operator, "abc");
+    await restart(operator, "abc", INSECURE);
     for (const application of applications) await application.verify();
   });
 });

@@ -2,7 +2,7 @@
  * Follows machines.md from the installation to a restore. A machine is a folder that stands
  * for its root directory, and the test takes the place of scp, sudo and systemd.
  */
-import { expect, test } from "bun:test";
+import { expect } from "bun:test";
 import { readFileSync, writeFileSync } from "node:fs";
 import { createClient } from "../../../../src/client/index";
 import { projectRoot } from "../../../architecture/source";
@@ -11,7 +11,7 @@ import { hasPrograms } from "../../../support/requirements";
 import { EVENT_MS_MAX } from "../../../support/timeouts";
 import { eventually } from "../../harness/deadline";
 import { Application } from "./application";
-import { Operator, section } from "./operator";
+import { type Operator, procedure, section } from "./operator";
 
 const UNIT = readPage("deploy/systemd/balsa.service");
 const INSTALL = section("machines.md#Install each machine");
@@ -21,9 +21,6 @@ const REPLACE = section("machines.md#Replace a machine");
 const SCHEDULE = section("machines.md#Schedule backups").block("BALSA_");
 const ETCD = section("machines.md#Open the etcd port");
 const hasEtcdctl = hasPrograms({ etcdctl: "etcd-client" });
-
-/** The operator maps only ports from 8000 on to free ones. */
-const withFreeEtcdPort = (text: string) => text.replaceAll(":2379", ":8379");
 
 const unitSetting = (name: string) => new RegExp(`^${name}=(.+)$`, "m").exec(UNIT)?.[1] ?? "";
 
@@ -74,95 +71,93 @@ class Machine {
       mkdir -p ${folders.join(" ")}`);
     const copy = INSTALL.command("scp ").replace("nodes/a", `nodes/${name}`);
     await operator.run(copy.replace("scp", "cp").replace("10.0.0.1:", `${this.#root}/root`));
-    await this.run(INSTALL.block("useradd"));
-    const settings = withFreeEtcdPort(
-      INSTALL.block("BALSA_NAME=") + SCHEDULE + ETCD.block("BALSA_"),
-    )
+    await this.run(
+      INSTALL.block("useradd").replace(" a/* && rm -r a", ` ${name}/* && rm -r ${name}`),
+    );
+    const settings = (INSTALL.block("BALSA_NAME=") + SCHEDULE + ETCD.block("BALSA_"))
       .replace("NAME=a", `NAME=${name}`)
       .replace("/mnt/backups", operator.path("backups"))
       .replaceAll(/(API|ETCD)=10.0.0.1/g, `$1=${host}`);
     const path = this.#confine("/etc/balsa/balsa.env");
     const edited = readFileSync(path, "utf8") + edit(settings);
-    writeFileSync(path, this.#confine(operator.localize(edited)));
+    writeFileSync(path, this.#confine(edited));
   }
 }
 
-test(
-  "three machines survive a lost disk, a new address, the loss of two machines and a restore",
-  () =>
-    Operator.run(async (operator) => {
-      const prepare = section("machines.md#Prepare the files");
-      await operator.run(`ln -s ${projectRoot}/deploy deploy`);
-      const target = prepare.command("build:binary").split(" ").at(-1);
-      await operator.run(`cp dist/balsa dist/balsa-${target}`);
-      await operator.run(prepare.command("balsa certs"));
-      const secret = (name: string) => readFileSync(operator.path(`certs/${name}`), "utf8").trim();
-      operator.clientOptions = { ca: secret("ca.crt"), token: `admin:${secret("admin-password")}` };
-      const a = new Machine(operator, "a", "10.0.0.1");
-      const b = new Machine(operator, "b", "10.0.0.2");
-      const c = new Machine(operator, "c", "10.0.0.3");
-      const expectData = async ({ endpoint }: Machine) => {
-        await operator.settled(endpoint, "abc");
-        expect((await operator.client(endpoint).get("greeting"))?.value).toBe("hello");
-      };
-      for (const machine of [a, b, c]) await machine.install();
-      await operator.settled(a.endpoint, "abc");
-      const [token] = /^balsa_\S+$/m.exec(await operator.run(CONNECT)) ?? [];
-      const clientOf = (...machines: Machine[]) => {
-        const endpoints = machines.map(({ endpoint }) => operator.localize(endpoint));
-        return createClient({ ca: secret("ca.crt"), endpoints, token, timeoutMs: EVENT_MS_MAX });
-      };
-      await using application = await Application.start(clientOf(a, b, c));
-      const prometheus = section("machines.md#Add Prometheus").block("curl");
-      expect(await operator.run(EXPORTS + prometheus)).toContain("balsa_build_info");
-      if (hasEtcdctl) {
-        await operator.run(EXPORTS + withFreeEtcdPort(ETCD.block("etcdctl")));
-        expect((await operator.client(b.endpoint).get("legacy/greeting"))?.value).toBe("hello");
-      }
+procedure(
+  "three machines survive a lost disk, a new address, two losses and a restore",
+  async (operator) => {
+    const prepare = section("machines.md#Prepare the files");
+    await operator.run(`ln -s ${projectRoot}/deploy deploy`);
+    const target = prepare.command("build:binary").split(" ").at(-1);
+    await operator.run(`cp dist/balsa dist/balsa-${target}`);
+    await operator.run(prepare.command("balsa certs"));
+    const secret = (name: string) => operator.read(`certs/${name}`).trim();
+    operator.clientOptions = { ca: secret("ca.crt"), token: `admin:${secret("admin-password")}` };
+    const a = new Machine(operator, "a", "10.0.0.1");
+    const b = new Machine(operator, "b", "10.0.0.2");
+    const c = new Machine(operator, "c", "10.0.0.3");
+    const expectData = async ({ endpoint }: Machine) => {
+      await operator.settled(endpoint, "abc");
+      expect((await operator.client(endpoint).get("greeting"))?.value).toBe("hello");
+    };
+    for (const machine of [a, b, c]) await machine.install();
+    await operator.settled(a.endpoint, "abc");
+    const [token] = /^balsa_\S+$/m.exec(await operator.run(CONNECT)) ?? [];
+    const clientOf = (...machines: Machine[]) => {
+      const endpoints = machines.map(({ endpoint }) => endpoint);
+      return createClient({ ca: secret("ca.crt"), endpoints, token, timeoutMs: EVENT_MS_MAX });
+    };
+    await using application = await Application.start(clientOf(a, b, c));
+    const prometheus = section("machines.md#Add Prometheus").block("curl");
+    expect(await operator.run(EXPORTS + prometheus)).toContain("balsa_build_info");
+    if (hasEtcdctl) {
+      await operator.run(EXPORTS + ETCD.block("etcdctl"));
+      expect((await operator.client(b.endpoint).get("legacy/greeting"))?.value).toBe("hello");
+    }
 
-      await operator.stop("b");
-      await b.install();
-      await expectData(b);
+    await operator.stop("b");
+    await b.install();
+    await expectData(b);
 
-      await operator.stop("c");
-      await operator.run(REPLACE.command("balsa certs"));
-      const moved = new Machine(operator, "c", "10.0.0.9");
-      const withNewAddress = (settings: string) => settings.replace("c=10.0.0.3", "c=10.0.0.9");
-      await moved.install(withNewAddress);
-      await expectData(moved);
-      await operator.run(REPLACE.command("curl"));
-      await application.deploy(clientOf(moved, a, b));
-      await application.verify();
+    await operator.stop("c");
+    await operator.run(REPLACE.command("balsa certs"));
+    const moved = new Machine(operator, "c", "10.0.0.9");
+    const withNewAddress = (settings: string) => settings.replace("c=10.0.0.3", "c=10.0.0.9");
+    await moved.install(withNewAddress);
+    await expectData(moved);
+    await operator.run(REPLACE.command("curl"));
+    await application.deploy(clientOf(moved, a, b));
+    await application.verify();
 
-      await operator.stop("ab");
-      const recovery = section("machines.md#If two machines are lost");
-      await moved.run(`${recovery.block("systemctl stop").trim()} > preview || test $? = 2
+    await operator.stop("ab");
+    const recovery = section("machines.md#If two machines are lost");
+    await moved.run(`${recovery.block("systemctl stop").trim()} > preview || test $? = 2
         grep "nothing was changed; add --yes to" preview`);
-      await moved.run(recovery.block("--yes"));
-      for (const machine of [a, b]) await machine.install(withNewAddress);
-      await expectData(a);
+    await moved.run(recovery.block("--yes"));
+    for (const machine of [a, b]) await machine.install(withNewAddress);
+    await expectData(a);
 
-      const lost = await operator.settled(a.endpoint, "abc");
-      await operator.run(`${EXPORTS}
+    const lost = await operator.settled(a.endpoint, "abc");
+    await operator.run(`${EXPORTS}
         balsa backup balsa.backup
         balsa delete greeting`);
-      await operator.stop("b");
-      await b.prepare(withNewAddress);
-      await operator.run(`for name in a b c; do
+    await operator.stop("b");
+    await b.prepare(withNewAddress);
+    await operator.run(`for name in a b c; do
           cp balsa.backup machine-$name/root
           echo BALSA_CLUSTER_ID=${lost.cluster_id} >> machine-$name/etc/balsa/balsa.env
         done`);
-      const restore = section("machines.md#Restore a backup");
-      for (const part of ["systemctl stop", "systemctl enable"]) {
-        for (const machine of [a, b, moved]) await machine.run(restore.block(part));
-      }
-      await operator.logs("a", "restored a backup");
-      await expectData(a);
-      await eventually("a backup of the new cluster", EVENT_MS_MAX, async () =>
-        expect(await operator.run(`${EXPORTS}balsa why`)).toContain("the last backup was stored"),
-      );
-      await a.run(`systemctl stop balsa\n${restore.block("rm ")}systemctl start balsa`);
-      await expectData(a);
-    }),
-  600_000,
+    const restore = section("machines.md#Restore a backup");
+    for (const part of ["systemctl stop", "systemctl enable"]) {
+      for (const machine of [a, b, moved]) await machine.run(restore.block(part));
+    }
+    await operator.logs("a", "restored a backup");
+    await expectData(a);
+    await eventually("a backup of the new cluster", EVENT_MS_MAX, async () =>
+      expect(await operator.run(`${EXPORTS}balsa why`)).toContain("the last backup was stored"),
+    );
+    await a.run(`systemctl stop balsa\n${restore.block("rm ")}systemctl start balsa`);
+    await expectData(a);
+  },
 );

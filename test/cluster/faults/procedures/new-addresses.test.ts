@@ -2,7 +2,7 @@
 import { describe, expect } from "bun:test";
 import { EVENT_MS_MAX } from "../../../support/timeouts";
 import { eventually, pause } from "../../harness/deadline";
-import { procedure, read } from "./named-cluster";
+import { INSECURE, procedure, read } from "./named-cluster";
 import type { Operator } from "./operator";
 
 /** Longer than several dials and inquiries. */
@@ -25,7 +25,7 @@ describe.concurrent.each(Object.keys(KINDS))("nodes with %s", (kind) => {
     const list = IDS.map((each) => `${label(each)}=10.0.${networks[each - 1]}.${each}:9080`);
     const own = `--api ${apiOf(id, networks[id - 1])} --data ${folder}/${id}`;
     const command = `balsa serve ${kind} ${label(id)} ${flag} ${list.join()} ${own}`;
-    operator.start(`${folder}-${id}`, `${command} --election-timeout 1s`);
+    operator.start(`${folder}-${id}`, `${command} --election-timeout 1s ${INSECURE}`);
   };
   const stop = (operator: Operator, folder: string, ids: readonly number[]) =>
     operator.stop(ids.map((id) => `${folder}-${id}`));
@@ -51,7 +51,7 @@ describe.concurrent.each(Object.keys(KINDS))("nodes with %s", (kind) => {
       await operator.settled(apiOf(1, 0), voters);
       for (const id of IDS) {
         expect(await read(operator, apiOf(id, 0))).toBe("original");
-        expect(operator.log(`data-${id}`)).not.toMatch(/127\.0\.9\.|moved|copied|rolled back/);
+        expect(operator.log(`data-${id}`)).not.toMatch(/10\.0\.9\.|moved|copied|rolled back/);
       }
     });
   }
@@ -64,7 +64,7 @@ describe.concurrent.each(Object.keys(KINDS))("nodes with %s", (kind) => {
           const { members } = await operator.client(apiOf(id, networks[id - 1])).members.list();
           const metrics = await operator.run(`curl -s ${apiOf(id, networks[id - 1])}/metrics`);
           const isRecorded = members.every((member) =>
-            member.peer_address.startsWith(`127.0.${networks[member.id - 1]}.`),
+            member.peer_address.startsWith(`10.0.${networks[member.id - 1]}.`),
           );
           return (isRecorded && /^balsa_voters_reachable 3$/m.test(metrics)) || null;
         });

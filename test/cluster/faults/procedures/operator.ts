@@ -1,7 +1,4 @@
-/**
- * Runs the commands of the manual in a shell, in a temporary folder. Only their addresses change:
- * 10.0.x.y becomes the loopback address 127.0.x.y, and each port a free one.
- */
+/** Runs the commands of the manual as they are written, in a shell and a temporary folder. */
 import { expect } from "bun:test";
 import {
   closeSync,
@@ -19,7 +16,7 @@ import { readPage } from "../../../support/markdown";
 import { EVENT_MS_MAX } from "../../../support/timeouts";
 import { eventually, pause } from "../../harness/deadline";
 import { balsaCommand, cleanEnvironment } from "../../harness/node-process";
-import { freePort } from "../../harness/ports";
+import { testInOwnNetwork } from "./own-network";
 
 const POLL_MS = 200;
 
@@ -57,10 +54,9 @@ const shapeOf = (text: string): string =>
 
 export class Operator {
   readonly folder = mkdtempSync(join(tmpdir(), "balsa-procedure-"));
-  /** Environment variables for later commands. */
+  /** Environment variables for later commands. Nodes run elsewhere, and do not get them. */
   readonly variables: Record<string, string> = {};
   clientOptions: Partial<ClientOptions> = {};
-  readonly #ports = new Map<string, number>();
   readonly #processes = new Map<string, Bun.Subprocess>();
 
   constructor() {
@@ -73,28 +69,20 @@ export class Operator {
     return join(this.folder, name);
   }
 
-  localize(text: string): string {
-    return text.replace(/\b10\.0\./g, "127.0.").replace(/:([89]\d{3})\b/g, (_, port: string) => {
-      const local = this.#ports.get(port) ?? freePort();
-      this.#ports.set(port, local);
-      return `:${local}`;
-    });
+  read(name: string): string {
+    return readFileSync(this.path(name), "utf8");
   }
 
-  #spawn<Output extends number | "pipe">(script: string, output: Output) {
-    const variables = Object.entries(this.variables).map(([key, text]) => [
-      key,
-      this.localize(text),
-    ]);
+  #spawn<Output extends number | "pipe">(script: string, output: Output, variables = {}) {
     const PATH = `${this.path("dist")}:${process.env.PATH}`;
-    const env = { ...cleanEnvironment(), ...Object.fromEntries(variables), PATH, no_proxy: "*" };
-    const command = ["sh", "-ec", this.localize(script).replaceAll("npx balsa", "balsa")];
+    const env = { ...cleanEnvironment(), ...variables, PATH };
+    const command = ["sh", "-ec", script.replaceAll("npx balsa", "balsa")];
     return Bun.spawn(command, { cwd: this.folder, env, stdout: output, stderr: output });
   }
 
   /** Returns the standard output. Throws if the script exits with another code. */
   async run(script: string, expectedCode = 0): Promise<string> {
-    const child = this.#spawn(script, "pipe");
+    const child = this.#spawn(script, "pipe", this.variables);
     const [out, err] = await Promise.all([child.stdout.text(), child.stderr.text()]);
     const code = await child.exited;
     if (code !== expectedCode) throw new Error(`${script} exited with ${code}:\n${out}${err}`);
@@ -110,7 +98,7 @@ export class Operator {
     for (const step of block.split(/^ *\$ /m).slice(1)) {
       const [command = "", ...shown] = step.split("\n");
       printed = await this.run(`{ ${command}; } 2>&1`, expectedCode);
-      for (const part of shown.flatMap((line) => this.localize(line).split("…"))) {
+      for (const part of shown.flatMap((line) => line.split("…"))) {
         expect(shapeOf(printed)).toContain(shapeOf(part));
       }
     }
@@ -145,7 +133,7 @@ export class Operator {
 
   /** The output of the node's latest start. */
   log(name: string): string {
-    return readFileSync(this.path(`${name}.log`), "utf8");
+    return this.read(`${name}.log`);
   }
 
   /** Waits until the node's log has `text` after the position `offset`. */
@@ -155,8 +143,7 @@ export class Operator {
   }
 
   client(...endpoints: readonly string[]) {
-    const local = endpoints.map((endpoint) => this.localize(endpoint));
-    return createClient({ timeoutMs: EVENT_MS_MAX, ...this.clientOptions, endpoints: local });
+    return createClient({ timeoutMs: EVENT_MS_MAX, ...this.clientOptions, endpoints });
   }
 
   /** Waits until the node at `endpoint` reports exactly these healthy voters, by name or ID. */
@@ -186,3 +173,6 @@ export class Operator {
     }
   }
 }
+
+export const procedure = (title: string, play: (operator: Operator) => Promise<void>) =>
+  testInOwnNetwork(title, () => Operator.run(play));

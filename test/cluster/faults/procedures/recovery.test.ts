@@ -4,7 +4,17 @@ import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { EVENT_MS_MAX } from "../../../support/timeouts";
 import { eventually } from "../../harness/deadline";
 import { Application } from "./application";
-import { apiOf, ENDPOINTS, found, hostOf, procedure, read, SERVE, start } from "./named-cluster";
+import {
+  apiOf,
+  commandOf,
+  ENDPOINTS,
+  found,
+  procedure,
+  read,
+  SERVE,
+  secure,
+  start,
+} from "./named-cluster";
 import { section } from "./operator";
 
 const LOST_MAJORITY = section("recovery.md#Lost majority");
@@ -27,7 +37,7 @@ procedure("lost majority, with pinned nodes, backups and a running client", asyn
   expect(preview).toContain(`node b of cluster ${oldId}`);
   expect(preview).toMatch(/last write, revision \d+, was at about \d{4}-/);
   expect(readdirSync(operator.path("data/b"))).toEqual(files);
-  const output = await operator.run(LOST_MAJORITY.command("data/b --yes"));
+  const output = await operator.run(LOST_MAJORITY.command("--certs certs/nodes/b --yes"));
   const [, newId = ""] = /the cluster ID is now (\w+)/.exec(output) ?? [];
   // Node c starts with its old data, against the page's advice.
   start(operator, "abc", `--cluster-id ${oldId} --backup-to "$PWD/backups"`);
@@ -58,11 +68,7 @@ procedure("salvage of three nodes that are damaged in different entries", async 
   expect(await operator.run("balsa salvage data/a 2>&1", 1)).toContain("a running node");
   await operator.stop("abc", "SIGTERM");
   await operator.replay(section("storage.md#Check a stopped node").block("balsa salvage"));
-  const commandFor = (name: string, part: string) =>
-    steps
-      .command(part)
-      .replaceAll(/(\/|--name )a\b/g, `$1${name}`)
-      .replace(apiOf("a"), apiOf(name));
+  const commandFor = (name: string, part: string) => commandOf(name, steps.command(part));
   for (const name of "abc") {
     const copy = `${commandFor(name, "mktemp")}\n${commandFor(name, "cp -a")}`;
     await operator.run(`${copy}\ntouch rescue/${name}/outdated`);
@@ -134,10 +140,11 @@ procedure("a drill beside the running cluster", async (operator) => {
 
   const steps = section("recovery.md#Run a drill");
   await operator.run(steps.command("balsa salvage"));
+  await operator.run(steps.command("balsa certs"));
   for (const name of "abc") {
-    const own = steps.command("balsa restore").replace(/(--name |drill\/)a\b/g, `$1${name}`);
-    operator.start(`drill-${name}`, own.replace("1:8080", `${hostOf(name)}:8080`));
+    operator.start(`drill-${name}`, commandOf(name, steps.command("balsa restore")));
   }
+  operator.clientOptions.ca += operator.read("drill-certs/ca.crt");
   expect((await operator.settled("10.0.9.1:8080", "abc")).cluster_id).not.toBe(originalId);
   await operator.run(steps.command("status"));
   expect(await read(operator, "10.0.9.1:8080")).toBe("kept");
@@ -169,11 +176,9 @@ procedure("new addresses, also for a damaged node", async (operator) => {
   await operator.stop("abc");
   damageHardState(operator, "c");
 
-  const command = section("recovery.md#New addresses").command("balsa serve");
-  for (const name of "abc") {
-    const own = command.replace(/(--name |data\/)b\b/g, `$1${name}`);
-    operator.start(name, own.replace("2:8080", `${hostOf(name)}:8080`));
-  }
+  const steps = section("recovery.md#New addresses");
+  await operator.run(steps.command("balsa certs"));
+  for (const name of "abc") operator.start(name, commandOf(name, steps.command("serve"), "b"));
   await operator.logs("c", "has replaced itself");
   await operator.settled("10.0.9.3:8080", "abc");
   expect(await read(operator, "10.0.9.3:8080")).toBe("kept");
@@ -189,7 +194,7 @@ procedure("all disks are empty", async (operator) => {
   await operator.stop("abc");
   await operator.run("rm -r data");
   expect(await operator.run(command("backup list"))).toContain("REVISION");
-  start(operator, "abc", "", command("balsa serve").replace(/ --api \S+ --data \S+/, ""));
+  for (const name of "abc") operator.start(name, commandOf(name, command("balsa serve")));
   await operator.settled(apiOf("a"), "abc");
   expect(await read(operator, apiOf("a"))).toBe("kept");
 });
@@ -198,7 +203,7 @@ procedure("rival clusters", async (operator) => {
   await found(operator);
   await using application = await Application.start(operator.client(...ENDPOINTS));
   await operator.stop("b");
-  await operator.run(`${LOST_MAJORITY.command("data/b --yes")} --force`);
+  await operator.run(`${LOST_MAJORITY.command("--certs certs/nodes/b --yes")} --force`);
   start(operator, "b");
   await operator.logs("a", "rival cluster: b at");
   await operator.logs("b", "rival cluster: a at");
@@ -217,6 +222,7 @@ procedure("rival clusters", async (operator) => {
 });
 
 procedure("undoing a mistake, and a backup of the revision before it", async (operator) => {
+  await secure(operator);
   start(operator, "a", "", SERVE.replace(/,b=\S+/, ""));
   await operator.settled(apiOf("a"), "a");
   operator.variables.BALSA_ENDPOINTS = apiOf("a");

@@ -1,5 +1,5 @@
 /** "Repair a restored queue" in upgrades.md, after the commands of 0.12.0 have restored it. */
-import { expect, test } from "bun:test";
+import { describe, expect } from "bun:test";
 import { once } from "node:events";
 import { rmSync } from "node:fs";
 import { type Client, UnrecoverableError } from "../../../../src/client/index";
@@ -8,7 +8,7 @@ import { until } from "../../../support/until";
 import { checkOutVersion, hasVersion } from "../../harness/earlier-version";
 import { HOUR_MS } from "./application";
 import { ENDPOINTS, found } from "./named-cluster";
-import { Operator, section } from "./operator";
+import { type Operator, procedure, section } from "./operator";
 
 const RELEASE = "4f4e4f4";
 const POLLING = { intervalMs: 50 };
@@ -55,51 +55,47 @@ const RESTORES = {
   rollback: (revision: number) => `rollback --prefix mail/ --to-revision ${revision} --yes`,
 };
 
-test.skipIf(!hasVersion(RELEASE)).each(Object.keys(RESTORES))(
-  "a queue that an earlier %s wrote beside a worker is repaired",
-  (method) =>
-    Operator.run(async (operator) => {
-      const released = checkOutVersion(RELEASE);
-      using _ = { [Symbol.dispose]: () => rmSync(released, { recursive: true }) };
-      operator.variables.BALSA_ENDPOINTS = ENDPOINTS.join();
-      await found(operator);
-      const client = operator.client(...ENDPOINTS);
-      const queue = client.queue("mail");
-      const listDead = () => Array.fromAsync(queue.deadLetters.list());
-      const stalled = await fill(client);
-      const [letters, later] = [await listDead(), await queue.get(LATER[0])];
-      await operator.run("balsa export mail/ > before.jsonl");
-      const { revision } = await client.deletePrefix("mail/");
-      await stalled.close({ timeoutMs: 0 });
+describe.skipIf(!hasVersion(RELEASE)).each(Object.keys(RESTORES))("an earlier %s", (method) => {
+  procedure("leaves a queue beside its worker that can be repaired", async (operator) => {
+    const released = checkOutVersion(RELEASE);
+    using _ = { [Symbol.dispose]: () => rmSync(released, { recursive: true }) };
+    await found(operator);
+    const client = operator.client(...ENDPOINTS);
+    const queue = client.queue("mail");
+    const listDead = () => Array.fromAsync(queue.deadLetters.list());
+    const stalled = await fill(client);
+    const [letters, later] = [await listDead(), await queue.get(LATER[0])];
+    await operator.run("balsa export mail/ > before.jsonl");
+    const { revision } = await client.deletePrefix("mail/");
+    await stalled.close({ timeoutMs: 0 });
 
-      const runs: [id: string, value: unknown][] = [];
-      const work = () => queue.work(({ id, value }) => runs.push([id, value]), { concurrency: 4 });
-      const first = await work();
-      await operator.run(`${released}/src/balsa.sh ${RESTORES[method](revision - 1)}`);
-      await expect(repair(operator, client)).rejects.toThrow("a worker is still running");
-      await first.close();
-      expect(await listDead()).toEqual([]);
-      expect(await queue.cancel(LATER[0])).toBe(false);
-      await damage(client);
+    const runs: [id: string, value: unknown][] = [];
+    const work = () => queue.work(({ id, value }) => runs.push([id, value]), { concurrency: 4 });
+    const first = await work();
+    await operator.run(`${released}/src/balsa.sh ${RESTORES[method](revision - 1)}`);
+    await expect(repair(operator, client)).rejects.toThrow("a worker is still running");
+    await first.close();
+    expect(await listDead()).toEqual([]);
+    expect(await queue.cancel(LATER[0])).toBe(false);
+    await damage(client);
 
-      const logged = await repair(operator, client);
-      expect(logged).toContain("dropped is ready");
-      expect(logged).toContain(`${LATER[1]} is no longer also dead`);
-      const lost = logged.filter((line) => line.startsWith("due/")).length;
-      console.log(`After ${method}, ${lost} of ${DUE.length} due jobs had no state.`);
-      expect(await repair(operator, client)).toEqual([]);
-      expect(await listDead()).toEqual(letters);
-      expect(await queue.get(LATER[0])).toEqual(later);
+    const logged = await repair(operator, client);
+    expect(logged).toContain("dropped is ready");
+    expect(logged).toContain(`${LATER[1]} is no longer also dead`);
+    const lost = logged.filter((line) => line.startsWith("due/")).length;
+    console.log(`After ${method}, ${lost} of ${DUE.length} due jobs had no state.`);
+    expect(await repair(operator, client)).toEqual([]);
+    expect(await listDead()).toEqual(letters);
+    expect(await queue.get(LATER[0])).toEqual(later);
 
-      const second = await work();
-      const rest = { ready: 0, delayed: LATER.length, active: 0, dead: 1 };
-      await until(async () => Bun.deepEquals(await queue.counts(), rest), POLLING);
-      await second.close();
-      const values = { ready: "ready", active: "active", dropped: BYTES };
-      const expected = [...Object.entries(values), ...DUE.map((id) => [id, { id }])];
-      expect(Object.fromEntries(runs)).toEqual(Object.fromEntries(expected));
-      expect(runs).toHaveLength(expected.length);
-      expect(await Promise.all(LATER.map((id) => queue.cancel(id)))).not.toContain(false);
-    }),
-  400_000,
-);
+    const second = await work();
+    const rest = { ready: 0, delayed: LATER.length, active: 0, dead: 1 };
+    await until(async () => Bun.deepEquals(await queue.counts(), rest), POLLING);
+    await second.close();
+    const values = { ready: "ready", active: "active", dropped: BYTES };
+    const expected = [...Object.entries(values), ...DUE.map((id) => [id, { id }])];
+    expect(Object.fromEntries(runs)).toEqual(Object.fromEntries(expected));
+    expect(runs).toHaveLength(expected.length);
+    expect(await Promise.all(LATER.map((id) => queue.cancel(id)))).not.toContain(false);
+  });
+});

@@ -1,14 +1,25 @@
 /** The procedures of tls.md and security.md, beside a running application. */
-import { expect } from "bun:test";
-import { readFileSync } from "node:fs";
+import { describe, expect } from "bun:test";
+import { hasPrograms } from "../../../support/requirements";
 import { EVENT_MS_MAX } from "../../../support/timeouts";
 import { eventually } from "../../harness/deadline";
 import { Application } from "./application";
-import { apiOf, ENDPOINTS, found, procedure, restart, start } from "./named-cluster";
+import {
+  apiOf,
+  commandOf,
+  ENDPOINTS,
+  found,
+  INSECURE,
+  procedure,
+  read,
+  restart,
+  secure,
+  start,
+} from "./named-cluster";
 import { type Operator, section } from "./operator";
 
 const TLS = section("tls.md#TLS");
-const TLS_FLAGS = TLS.command("--tls-cert").replaceAll("node-a", "node-$name");
+const ACCOUNTS = section("security.md#Authentication and rights");
 
 /** Returns a client with these further options, which later clients keep. */
 function clientWith(operator: Operator, options: Operator["clientOptions"]) {
@@ -16,15 +27,17 @@ function clientWith(operator: Operator, options: Operator["clientOptions"]) {
   return operator.client(...ENDPOINTS);
 }
 
-const textOf = (operator: Operator, name: string) => readFileSync(operator.path(name), "utf8");
+/** Later commands and clients sign in as admin with this password. */
+function signIn(operator: Operator, password: string): void {
+  operator.variables.BALSA_TOKEN = `admin:${password}`;
+  operator.clientOptions.token = `admin:${password}`;
+}
 
-procedure("turning on TLS, and renewing the certificates", async (operator) => {
-  await operator.run(TLS.command("balsa certs"));
-  start(operator, "abc", TLS.command("balsa serve").replace(/.*(--certs.*)a$/, "$1$$name"));
-  const token = `admin:${textOf(operator, "certs/admin-password").trim()}`;
-  const client = clientWith(operator, { ca: textOf(operator, "certs/ca.crt"), token });
+procedure("founding a secure cluster, and renewing the certificates", async (operator) => {
+  await secure(operator);
+  for (const name of "abc") operator.start(name, commandOf(name, TLS.command("balsa serve")));
   await operator.settled(apiOf("a"), "abc");
-  await using application = await Application.start(client);
+  await using application = await Application.start(operator.client(...ENDPOINTS));
   await eventually("three reachable voters", EVENT_MS_MAX, async () =>
     expect(await operator.replay(TLS.block("$ "))).toContain("3 of 3"),
   );
@@ -33,39 +46,50 @@ procedure("turning on TLS, and renewing the certificates", async (operator) => {
   await application.verify();
 });
 
-procedure("moving a cluster to TLS", async (operator) => {
-  await found(operator);
+procedure("moving an open cluster to TLS, and then to authentication", async (operator) => {
+  await found(operator, INSECURE);
   await using application = await Application.start(operator.client(...ENDPOINTS));
   await operator.run(TLS.command("balsa certs"));
+  const certs = "--certs certs/nodes/$name";
   const acceptPlain = section("tls.md#Moving a cluster to TLS").command("--accept-plain yes");
-  await restart(operator, "abc", `${TLS_FLAGS} ${acceptPlain}`);
+  await restart(operator, "abc", `${certs} ${acceptPlain} ${INSECURE}`);
   await application.progress();
-  await application.deploy(clientWith(operator, { ca: textOf(operator, "certs/ca.crt") }));
-  await restart(operator, "abc", TLS_FLAGS);
+  await application.deploy(clientWith(operator, { ca: operator.read("certs/ca.crt") }));
+  await restart(operator, "abc", `${certs} --insecure no-accounts`);
+
+  Object.assign(operator.variables, { BALSA_ENDPOINTS: apiOf("a"), BALSA_CA: "certs/ca.crt" });
+  const token = (await operator.run(ACCOUNTS.command("auth add"))).trim();
+  await application.deploy(clientWith(operator, { token }));
+  const enable = section("security.md#Turning authentication on later").block("auth enable");
+  operator.variables.BALSA_TOKEN = (await operator.run(enable)).trim();
+  await operator.replay(ACCOUNTS.block("$ "), 1);
+  await restart(operator, "abc");
+  expect(await operator.run("balsa auth disable 2>&1", 1)).toContain("--insecure no-accounts");
   await application.verify();
 });
 
 procedure("replacing the CA of nodes and clients", async (operator) => {
   const steps = section("tls.md#Replacing the CA");
   const certifyClient = section("tls.md#Certificates of clients").command("balsa certs");
-  await operator.run(`${TLS.command("balsa certs")}\n${certifyClient}`);
-  const flags = `${TLS_FLAGS} --tls-client-ca certs/ca.crt`;
+  await secure(operator);
+  await operator.run(certifyClient);
+  const flags = "--tls-client-ca certs/nodes/$name/ca.crt";
   start(operator, "abc", flags);
   const newClient = () => {
-    const read = (name: string) => textOf(operator, `certs/${name}`);
-    return clientWith(operator, {
-      ca: read("ca.crt"),
-      cert: read("app.crt"),
-      key: read("app.key"),
-    });
+    const [ca, cert, key] = ["ca.crt", "app.crt", "app.key"].map((name) =>
+      operator.read(`certs/${name}`),
+    );
+    return clientWith(operator, { ca, cert, key });
   };
   await using application = await Application.start(newClient());
 
-  await operator.run(`${steps.command("balsa certs")}\n${certifyClient} --out new`);
+  await operator.run(`${steps.block("balsa certs")}\n${certifyClient} --out new`);
+  expect(operator.read("new/nodes/a/admin-password")).toBe(operator.read("certs/admin-password"));
+  const install = (ca: string) => `for to in certs certs/nodes/*; do cp ${ca} $to/ca.crt; done`;
   for (const step of [
-    `${steps.command("cat ")} > both.crt; mv both.crt certs/ca.crt`,
-    "cp new/node-* new/app.* certs",
-    "cp new/ca.crt certs",
+    `${steps.command("cat ")} > both.crt; ${install("both.crt")}`,
+    "cp new/app.* certs; for name in a b c; do cp new/nodes/$name/node.* certs/nodes/$name; done",
+    install("new/ca.crt"),
   ]) {
     const offsets = [..."abc"].map((name) => [name, operator.log(name).length] as const);
     await operator.run(step);
@@ -81,45 +105,101 @@ procedure("replacing the CA of nodes and clients", async (operator) => {
   await application.verify();
 });
 
-/** Founds a cluster, and turns authentication on while the application uses it. */
-async function startWithAccounts(operator: Operator, running: AsyncDisposableStack) {
-  operator.variables.BALSA_ENDPOINTS = ENDPOINTS.join();
+/** Founds a cluster, and starts the application with an account of its own. */
+async function startWorker(operator: Operator): Promise<Application> {
   await found(operator);
-  const application = running.use(await Application.start(operator.client(...ENDPOINTS)));
-  const steps = section("security.md#Authentication and rights");
-  const token = (await operator.run(steps.command("auth add"))).trim();
-  await application.deploy(clientWith(operator, { token }));
-  const enable = `${steps.command("auth enable")}; ${steps.command("echo ")}`;
-  operator.variables.BALSA_TOKEN = (await operator.run(enable)).trim();
-  await operator.replay(steps.block("$ "), 1);
-  await application.progress();
-  return application;
+  const token = (await operator.run(ACCOUNTS.command("auth add"))).trim();
+  await operator.replay(ACCOUNTS.block("$ "), 1);
+  return Application.start(clientWith(operator, { token }));
 }
 
-procedure("turning on authentication, changing rights and rotating a token", async (operator) => {
-  await using running = new AsyncDisposableStack();
-  const application = await startWithAccounts(operator, running);
+procedure("changing rights and rotating a token", async (operator) => {
+  await using application = await startWorker(operator);
   await operator.run(section("security.md#Roles").block("role set"));
   await operator.run("balsa auth grant worker --read app/ --write app/ --read other/");
   await application.progress();
 
-  const add = section("security.md#Authentication and rights").command("auth add");
+  const add = ACCOUNTS.command("auth add");
   const token = (await operator.run(add.replace("worker", "successor"))).trim();
   await application.deploy(clientWith(operator, { token }));
   await operator.run("balsa auth remove worker");
   await application.verify();
 });
 
-procedure("replacing a lost administrator's token", async (operator) => {
-  await using running = new AsyncDisposableStack();
-  const application = await startWithAccounts(operator, running);
-  delete operator.variables.BALSA_TOKEN;
-  const steps = section("security.md#A lost token");
-  await operator.run(steps.command("openssl"));
-  await restart(operator, "a", steps.command("--reset-admin yes"));
-  await application.progress();
+procedure("a lost password is reset once, and authentication stays on", async (operator) => {
+  await using application = await startWorker(operator);
+  const reset = section("security.md#A lost token").command("balsa auth reset");
+  await operator.run(`echo second | ${reset}`);
   await restart(operator, "a");
-  operator.variables.BALSA_TOKEN = `admin:${textOf(operator, "admin-password").trim()}`;
+  await operator.logs("a", "now has the password");
+  await operator.run("balsa auth", 1);
+  signIn(operator, "second");
   expect(await operator.run("balsa auth")).toContain("worker");
+  await operator.replay(ACCOUNTS.block("$ "), 1);
+
+  await operator.run("echo third | balsa auth passwd admin");
+  await restart(operator, "a");
+  await operator.run("balsa auth", 1);
+  signIn(operator, "third");
+  await operator.run("balsa auth");
   await application.verify();
+});
+
+procedure("nodes join with their folders after the password has changed", async (operator) => {
+  await using application = await startWorker(operator);
+  await operator.run(section("security.md#Accounts from the first start").block("auth passwd"));
+  signIn(operator, operator.read("certs/admin-password").trim());
+  await operator.stop("c");
+  await operator.run("rm -r data/c");
+  start(operator, "c");
+  await operator.logs("c", "joining the cluster");
+  await operator.settled(apiOf("c"), "abc");
+  const add = section("membership.md#Add a node");
+  await operator.run(add.command("balsa certs"));
+  operator.start("d", add.command("balsa serve"));
+  await operator.settled(apiOf("d"), "abcd");
+
+  // A node that is neither a member nor listed needs the current password.
+  await operator.run("balsa members remove d; echo changed | balsa auth passwd admin");
+  await operator.exited("d");
+  operator.start("d", add.command("balsa serve"));
+  await operator.logs("d", "must have the current password");
+  await application.verify();
+});
+
+procedure("a restore turns authentication on if its backup has it off", async (operator) => {
+  await found(operator, INSECURE);
+  await operator.run(`balsa auth add worker --endpoints ${apiOf("a")}`);
+  await operator.run(`balsa backup open.backup --endpoints ${apiOf("a")}`);
+  await operator.stop("abc");
+  await secure(operator);
+  await operator.run("rm -r data");
+  start(operator, "abc", "--restore open.backup");
+  expect(await read(operator, apiOf("a"))).toBe("kept");
+  await operator.replay(ACCOUNTS.block("$ "), 1);
+});
+
+const hasEtcd = hasPrograms({ etcd: "etcd-server", etcdctl: "etcd-client" });
+
+describe.skipIf(!hasEtcd)("with etcd", () => {
+  procedure("an open etcd moves to a secure cluster", async (operator) => {
+    const steps = section("moving-from-etcd.md#Moving from etcd");
+    const command = (part: string) => steps.command(part).replace("etcd.example", "127.0.0.1");
+    operator.start("etcd", "etcd");
+    await eventually("etcd", EVENT_MS_MAX, () => operator.run("etcdctl put key kept"));
+    await operator.run(command("snapshot save"));
+    await operator.stop(["etcd"]);
+    await secure(operator);
+    for (const name of "abc") {
+      operator.start(
+        name,
+        commandOf(name, command("balsa restore")).replace("/var/lib/balsa", name),
+      );
+    }
+    const check = steps.block("--rev ").replace("1207", "2");
+    const output = await eventually("the keys", EVENT_MS_MAX, () => operator.run(check));
+    expect(JSON.parse(output).count).toBe(1);
+    const anonymous = `${check.replace(/ETCDCTL_USER=.*/, "").trim()} 2>&1`;
+    expect(await operator.run(anonymous, 1)).toContain("user name is empty");
+  });
 });

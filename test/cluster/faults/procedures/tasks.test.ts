@@ -7,6 +7,7 @@ import { rclone, withS3Server } from "../../harness/s3-servers";
 import { Application } from "./application";
 import {
   apiOf,
+  commandOf,
   ENDPOINTS,
   found,
   procedure,
@@ -14,6 +15,7 @@ import {
   ready,
   restart,
   SERVE,
+  secure,
   start,
 } from "./named-cluster";
 import { section } from "./operator";
@@ -21,7 +23,6 @@ import { section } from "./operator";
 const shownIn = (reference: string) => section(reference).block("$ ");
 
 procedure("checking, backing up and changing the members", async (operator) => {
-  operator.variables.BALSA_ENDPOINTS = ENDPOINTS.join();
   await found(operator);
   await using application = await Application.start(operator.client(...ENDPOINTS));
   // The pages show the output of a healthy follower, so this retries with b as the leader.
@@ -47,7 +48,9 @@ procedure("checking, backing up and changing the members", async (operator) => {
   expect(await Bun.file(operator.path("incident.html")).text()).toContain("replaced itself");
   await application.progress();
 
-  operator.start("d", section("membership.md#Add a node").command("balsa serve"));
+  const add = section("membership.md#Add a node");
+  await operator.run(add.command("balsa certs"));
+  operator.start("d", add.command("balsa serve"));
   await operator.settled(apiOf("a"), "abcd");
   await operator.replay(shownIn("membership.md#Remove a node"));
   await operator.settled(apiOf("a"), "abc");
@@ -57,20 +60,16 @@ procedure("checking, backing up and changing the members", async (operator) => {
   await operator.run(rename.command("balsa members remove"));
   expect(await operator.exited("c")).toBe(0);
   await operator.run(rename.command("mv "));
+  await operator.run(rename.command("balsa certs"));
   operator.start("x", rename.command("balsa serve"));
   await operator.settled(apiOf("c"), "abx");
   expect(await read(operator, apiOf("c"))).toBe("kept");
   await restart(operator, "ab", "", SERVE.replace("c=", "x="));
   await operator.settled(apiOf("a"), "abx");
   await application.verify();
-
-  const security = section("security.md#Authentication and rights");
-  await operator.run(security.block("auth enable"));
-  await operator.replay(security.block("$ "), 1);
 });
 
 procedure("changing settings with a rolling restart, and compacting", async (operator) => {
-  operator.variables.BALSA_ENDPOINTS = ENDPOINTS.join();
   await found(operator);
   const client = operator.client(...ENDPOINTS);
   await using application = await Application.start(client);
@@ -98,6 +97,8 @@ procedure("changing settings with a rolling restart, and compacting", async (ope
 });
 
 procedure("growing from one node to five, and shrinking by editing the list", async (operator) => {
+  await secure(operator);
+  await operator.run("balsa certs d=10.0.0.4,e=10.0.0.5");
   start(operator, "a", "", SERVE.replace(/,b=\S+/, ""));
   await using application = await Application.start(operator.client(...ENDPOINTS));
   const five = `${SERVE},d=10.0.0.4:9080,e=10.0.0.5:9080`;
@@ -165,10 +166,9 @@ describe.skipIf(!hasPrograms({ rclone: "rclone" }, "conda-forge"))("with an S3 s
         .replace(/(\w+)=(\S+)/g, (_, name, value) => `${name}=${process.env[name] ?? value}`);
       const setup = `unset ${inherited.join(" ")}\n${exported}`;
       const command = (part: string) => s3.command(part).replace("my-bucket", "backups");
-      for (const name of "abc") {
-        const serve = command("balsa serve").replace("--name a", `--name ${name}`);
-        operator.start(name, serve.replace(apiOf("a"), apiOf(name)), setup);
-      }
+      await secure(operator);
+      for (const name of "abc")
+        operator.start(name, commandOf(name, command("balsa serve")), setup);
       await using application = await Application.start(operator.client(...ENDPOINTS));
       const verify = () => operator.run(`${setup}\n${command("backup verify")}`);
       expect(await eventually("a backup", EVENT_MS_MAX, verify)).toMatch(/\.backup restores /);
@@ -180,9 +180,10 @@ describe.skipIf(!hasPrograms({ rclone: "rclone" }, "conda-forge"))("with an S3 s
 procedure("leadership returns to the main site", async (operator) => {
   const steps = section("sites.md#Keep the leader near your applications");
   const apis = { a: apiOf("a"), b: apiOf("b"), c: "10.0.1.1:8080" };
+  await operator.run("balsa certs a=10.0.0.1,b=10.0.0.2,c=10.0.1.1");
+  await secure(operator);
   for (const [name, api] of Object.entries(apis)) {
-    const command = steps.command("balsa serve").replace("--name a", `--name ${name}`);
-    operator.start(name, command.replace(apis.a, api));
+    operator.start(name, commandOf(name, steps.command("balsa serve")).replace(apiOf(name), api));
   }
   operator.variables.BALSA_ENDPOINTS = apis.a;
   await operator.settled(apis.a, "abc");
@@ -197,12 +198,12 @@ procedure("leadership returns to the main site", async (operator) => {
 });
 
 procedure("a copy in a second site takes over, and the cluster moves back", async (operator) => {
-  operator.variables.BALSA_ENDPOINTS = apiOf("a");
   await found(operator);
+  operator.variables.BALSA_ENDPOINTS = apiOf("a");
   await operator.run("balsa set greeting hello");
   await using application = await Application.start(operator.client(...ENDPOINTS));
   const copy = section("sites.md#Keep a copy in a second site");
-  await operator.run(copy.command("balsa members add"));
+  await operator.run(`${copy.command("balsa certs")}\n${copy.command("balsa members add")}`);
   operator.start("d", copy.command("balsa serve"));
   expect(await read(operator, "10.0.1.1:8080")).toBe("kept");
   await operator.replay(copy.block("$ "));
@@ -215,12 +216,13 @@ procedure("a copy in a second site takes over, and the cluster moves back", asyn
   await operator.stop("d", "SIGTERM");
   const failover = section("sites.md#Fail over to the copy");
   await operator.run(failover.command("balsa recover"));
+  await operator.run(failover.command("balsa certs"));
   const serve = failover.command("balsa serve");
   operator.start("d", serve);
   await operator.client("10.0.1.1:8080").set("key", "later");
   await application.deploy(operator.client("10.0.1.1:8080", "10.0.1.2:8080", "10.0.1.3:8080"));
   for (const [name, host] of Object.entries({ e: "10.0.1.2", f: "10.0.1.3" })) {
-    const own = serve.replace(/(--name |data\/)(d|copy)\b/g, `$1${name}`);
+    const own = serve.replace(/(--name |\/)(d|copy)\b/g, `$1${name}`);
     operator.start(name, own.replace("10.0.1.1:8080", `${host}:8080`));
   }
   await operator.settled("10.0.1.3:8080", "def");
@@ -233,13 +235,13 @@ procedure("a copy in a second site takes over, and the cluster moves back", asyn
   }
   await operator.stop("abc");
   for (const name of "abc") expect(operator.log(name)).not.toContain("balsa recover --data");
-  expect(await operator.run("balsa recover --data data/a", 2)).toContain("keep this node stopped");
+  const preview = "balsa recover --data data/a --certs certs/nodes/a";
+  expect(await operator.run(preview, 2)).toContain("keep this node stopped");
 
   const back = section("sites.md#Moving back");
   for (const name of "abc") {
-    const own = (part: string) => back.command(part).replace(/(--name |data\/)a\b/g, `$1${name}`);
-    await operator.run(own("mv data/a"));
-    operator.start(name, own("serve --name").replace(apiOf("a"), apiOf(name)));
+    await operator.run(commandOf(name, back.command("mv data/a")));
+    operator.start(name, commandOf(name, back.command("serve --name")));
   }
   await operator.settled(apiOf("a"), "abcdef");
   await application.deploy(operator.client(...ENDPOINTS));
@@ -252,7 +254,7 @@ procedure("a copy in a second site takes over, and the cluster moves back", asyn
   expect(await leadership()).toBe(before);
   await operator.stop("def");
   await operator.run(back.command("mv data/copy"));
-  await operator.run(back.command("members add"));
+  await operator.run(`${back.command("balsa certs")}\n${back.command("members add")}`);
   operator.start("d", back.command("serve --id"));
   expect(await read(operator, "10.0.1.1:8080")).toBe("later");
   await application.verify();

@@ -10,7 +10,6 @@ const forMistake = (command: string, revision: number) =>
   command.replace(/\b4[12]\b/g, (shown) => `${shown === "42" ? revision : revision - 1}`);
 
 async function startApplication(operator: Operator): Promise<Application> {
-  operator.variables.BALSA_ENDPOINTS = ENDPOINTS.join();
   await found(operator);
   return Application.start(operator.client(...ENDPOINTS), "config/");
 }
@@ -29,8 +28,7 @@ async function copyFromBackup(operator: Operator, revision: number, changed: str
   const backUp = section("backup.md#An earlier revision").command("balsa backup");
   await operator.run(forMistake(backUp, revision));
   const steps = section("backup.md#If the history is gone");
-  const restore = steps.command("balsa restore").replace(/ ([89]181)/g, " 127.0.0.1:$1");
-  operator.start("scratch", restore);
+  operator.start("scratch", steps.command("balsa restore"));
   await operator.logs("scratch", "restored a backup");
   await operator.run(steps.command("balsa export"));
   await operator.run(`grep '"key":"${changed}' config.jsonl > edited; mv edited config.jsonl`);
