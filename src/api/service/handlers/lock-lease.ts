@@ -18,6 +18,7 @@
  * | continues an earlier request's wait | a read beforehand, so that it needs no write       |
  */
 import { RequestError } from "../../../model/errors";
+import { RETIRED_TTL_MS } from "../../../model/lease";
 import type { LockRequest } from "../../../model/service-request";
 import { type LeaseId, NO_LEASE } from "../../../model/types";
 import type { Caller } from "../caller";
@@ -119,6 +120,7 @@ export class LockLease {
     const read = { kind: "lease", consistency: "linearizable", keysMax: 0 } as const;
     const { release, ttlMs } = await this.#caller.run({ ...read, lease: this.id });
     release?.();
+    if (ttlMs === RETIRED_TTL_MS) throw leaseNotFound(this.id);
     this.#ttlMs = ttlMs;
   }
 }
