@@ -24,8 +24,12 @@ export interface PageOptions {
   readonly scale?: number;
 }
 
-/** Chromium cannot use its sandbox when it runs as root, as it does in a container. */
-const FLAGS = ["--no-sandbox"];
+const FLAGS = [
+  // Chromium cannot use its sandbox when it runs as root, as it does in a container.
+  "--no-sandbox",
+  // With such a name, a browser treats a local server like one on another machine.
+  "--host-resolver-rules=MAP *.test 127.0.0.1",
+];
 
 /** Runs `scenario` with a browser and then closes it. Throws if none is installed. */
 export async function withBrowser(scenario: (browser: Browser) => Promise<void>): Promise<void> {

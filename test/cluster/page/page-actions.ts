@@ -42,6 +42,10 @@ export const waitForElements = (page: Page, selector: string, count: number) =>
     (await page.locator(selector).count()) === count ? true : null,
   );
 
+/** Lets a signed-in page send its token to the other members, which have no TLS. */
+export const confirmMembers = (page: Page) =>
+  page.getByRole("button", { name: "Send my credentials there and connect" }).click();
+
 /** Checks that every view has content, and ends on the cluster view. */
 export async function expectEveryPanelFilled({ page }: OpenPage): Promise<void> {
   await show(page, "Statecharts");
