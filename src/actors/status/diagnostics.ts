@@ -134,7 +134,7 @@ export function collectDiagnostics(
     store: { keys: projection.size, leases: projection.leases.size, revision: projection.revision },
     leaseGrace: parts.grace.status,
     backupProblems: parts.backupMonitor.problems(),
-    lastBackup: parts.backupScheduler?.lastBackup() ?? null,
+    lastBackup: parts.backupMonitor.lastBackup(),
     leaderPriorities: parts.view.leaderPriorities,
     flagProblems: parts.flagCheck.problems(),
   };

@@ -88,6 +88,7 @@ test("a hello carries the node's identity and current log position", () => {
     readsReplaying: true,
     readsWatchProblems: true,
     readsMayRenew: true,
+    readsLastBackup: true,
   });
   node.receive(2, appendEntries({ term: 4, prev: [2, 3], entries: [entryAt([3, 4])] }));
   expect<object>(gate.hello()).toMatchObject({ lastLogIndex: 3, lastLogTerm: 4 });
