@@ -78,8 +78,9 @@ const SERIES: Readonly<Record<string, Readonly<Record<string, Series>>>> = {
   },
   BalsaBackupNotScheduled: {
     balsa_build_info: always(1),
-    // No node has a schedule any longer, as after a restore on new machines.
-    balsa_backup_interval_seconds: gauge(3600, null),
+    balsa_backup_interval_seconds: always(3600),
+    // Prometheus has never seen a schedule in this cluster.
+    'balsa_build_info{namespace="restored"}': gauge(null, 1),
   },
   BalsaCertificateExpiring: { balsa_certificate_expiry_timestamp_seconds: gauge(3e7, 1e6) },
   BalsaDataFilesDeleted: { balsa_deleted_data_files: gauge(0, 1) },
