@@ -74,7 +74,10 @@ async function withNode(usesS3: boolean, scenario: (rig) => Promise<void>): Prom
     socket.end();
   };
   using learner = Bun.listen({ hostname: "127.0.0.1", port: 0, socket: { open, data() {} } });
+  let isFounded = false;
   const refuse = async () => {
+    // An empty node starts only after it has found no backups.
+    if (!isFounded) return new Response("<ListBucketResult></ListBucketResult>");
     await server.resumed;
     return new Response(String(++seen.requests), { status: 403 });
   };
@@ -95,6 +98,7 @@ async function withNode(usesS3: boolean, scenario: (rig) => Promise<void>): Prom
     ...withVariables({ LD_PRELOAD: library, HANGS: folder, UV_THREADPOOL_SIZE: "2" }),
   ];
   await withCluster({ size: 1, flags, wrapper }, async (cluster) => {
+    isFounded = true;
     const added = await request(cluster, "cluster/members?learner=true&wait=false", {
       method: "POST",
       headers: { "content-type": "application/json" },
