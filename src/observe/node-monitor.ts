@@ -28,6 +28,7 @@ import { MessageCounts } from "./message-counts";
 import { type ExitEvent, Recorder } from "./recorder";
 import { RequestMetrics } from "./requests";
 import { SelfReplacements } from "./self-replacements";
+import { explainSetAside } from "./set-aside-files";
 import { StallDetector } from "./stall-detector";
 import { RecentTransitions, TransitionCursor, type TransitionFilter } from "./transitions";
 import { type Subscription, Watchers } from "./watchers";
@@ -247,7 +248,8 @@ export class NodeMonitor {
   why(
     shownBudgets: readonly ShownBudget[] = [],
   ): { readonly why: HealthReport } & Pick<Diagnostics, "id" | "nowMs" | "wallMs"> {
-    const evidence = { ...this.#evidence(), shownBudgets };
+    const setAside = explainSetAside(this.#options.files);
+    const evidence = { ...this.#evidence(), setAside, shownBudgets };
     const { id, nowMs, wallMs } = evidence.diagnostics;
     return { id, nowMs, wallMs, why: explain(evidence) };
   }

@@ -7,7 +7,7 @@ import { type Simulation, simulate } from "../../src/simulation/cluster/simulati
 import type { SimulatedNode } from "../../src/simulation/node/node";
 import { FORK_SPARES_MAJORITY, FORKED_NODE_STOPS } from "./check-names";
 
-export type Step = "write" | "elect" | "snapshot";
+export type Step = "write" | "writeOnce" | "elect" | "snapshot" | "restart";
 
 export class Revert {
   readonly sim: Simulation;
@@ -16,8 +16,14 @@ export class Revert {
   #writes = 0;
 
   /** Leaves all nodes stopped. Only the newest copy has what `ahead` has done. */
-  constructor(seed: string, nodes: number, ahead: readonly Step[]) {
+  constructor(
+    seed: string,
+    nodes: number,
+    ahead: readonly Step[],
+    observe?: (sim: Simulation) => void,
+  ) {
     const sim = simulate({ seed, nodes, streams: true });
+    observe?.(sim);
     this.sim = sim;
     this.newest = sim.node(nodes);
     this.older = sim.others(nodes);
@@ -39,7 +45,9 @@ export class Revert {
       sim.leader();
       sim.run(100);
       if (step === "elect") sim.transfer(null).wait();
-      else if (step === "write") this.#write();
+      else if (step === "write") this.#write(4);
+      else if (step === "writeOnce") this.#write(1);
+      else if (step === "restart") this.#restart();
       else for (const node of sim.nodes) if (node.isUp) sim.takeSnapshot(node).wait();
       sim.run(100);
     }
@@ -63,8 +71,16 @@ export class Revert {
     this.sim.cluster.violate(FORKED_NODE_STOPS, String(reason));
   }
 
-  #write(): void {
-    for (let count = 0; count < 4; count++) {
+  #restart(): void {
+    const { sim } = this;
+    const running = sim.nodes.filter(({ isUp }) => isUp);
+    for (const node of running) sim.kill(node);
+    for (const node of running) sim.boot(node);
+    sim.leader();
+  }
+
+  #write(times: number): void {
+    for (let count = 0; count < times; count++) {
       this.#writes++;
       this.sim.set("key", this.lastValue).wait();
     }

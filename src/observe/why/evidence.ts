@@ -35,6 +35,8 @@ export interface HealthInputs extends ProgressInputs {
   readonly damage?: readonly HealthCheck[];
   /** Findings about data files that were deleted while this node runs. */
   readonly deletedFiles?: readonly HealthCheck[];
+  /** Findings about unused files that may have the only copy of a write. */
+  readonly setAside?: readonly HealthCheck[];
   /** The files and name lookups outside the data directory that do not respond. */
   readonly hungDependencies?: readonly HungDependency[];
   /** The holders of the budgets, as far as the caller may see them. */

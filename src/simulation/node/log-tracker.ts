@@ -16,7 +16,7 @@ import {
   type Term,
   term,
 } from "../../model/types";
-import type { LogStore } from "../../store/ports";
+import type { KeptSet, LogStore } from "../../store/ports";
 import type { SnapshotReceiving, SnapshotStore } from "../../store/snapshots/snapshot-store";
 import { type DiskMark, isSettled, type SimulatedDisk } from "../disk/disk";
 import { overriding } from "../runtime/overriding";
@@ -123,9 +123,9 @@ export class LogTracker {
         onAppended(entries, before + entries.length - this.lastIndex);
         log.append(entries, options);
       },
-      reset: (last) => {
+      reset: (last, keptAs) => {
         this.#beginReset(last);
-        log.reset(last);
+        log.reset(last, keptAs);
         this.#endReset(last);
       },
     });
@@ -146,7 +146,7 @@ export class LogTracker {
     return overriding(snapshots, {
       receive: (info) => {
         const receiving = snapshots.receive(info);
-        return overriding(receiving, { publish: () => this.#install(receiving) });
+        return overriding(receiving, { publish: (keptAs) => this.#install(receiving, keptAs) });
       },
     });
   }
@@ -166,11 +166,11 @@ export class LogTracker {
   }
 
   /** Keeps the log if it contains the snapshot's last entry. It is then durable up to there. */
-  #install(receiving: SnapshotReceiving): SnapshotInfo {
+  #install(receiving: SnapshotReceiving, keptAs?: KeptSet): SnapshotInfo {
     const { lastIndex: index, lastTerm } = receiving.info;
     const isKept = this.chainAt(index) === this.#committedChain(index);
     if (!isKept) this.#beginReset({ index, term: lastTerm });
-    const info = receiving.publish();
+    const info = receiving.publish(keptAs);
     if (isKept) this.#snapshotIndex = index;
     return info;
   }

@@ -1,7 +1,7 @@
 /**
  * Reserves disk space in a zero-filled file. When the disk is full, the file is removed so that
  * deletes, no-ops and configuration entries can still be written. Sets are rejected until the file
- * has been recreated.
+ * has been recreated. Kept files give way first, so the reserve is in use only once they are gone.
  */
 
 import type { FatalError } from "../../model/errors";
@@ -11,13 +11,14 @@ import { syncFailed, temporaryName, writeFailed, writeZeros } from "./data-files
 export const RESERVE_FILE = "reserve.balsa";
 const TEMPORARY = temporaryName(RESERVE_FILE);
 
-/** Runs `work`. On `NoSpaceError`, runs it once more if `release` frees any space. */
+/** Runs `work`. On `NoSpaceError`, runs it again as long as `release` frees any space. */
 export function withReserve<Result>(release: () => boolean, work: () => Result): Result {
-  try {
-    return work();
-  } catch (error) {
-    if (!(error instanceof NoSpaceError) || !release()) throw error;
-    return work();
+  for (;;) {
+    try {
+      return work();
+    } catch (error) {
+      if (!(error instanceof NoSpaceError) || !release()) throw error;
+    }
   }
 }
 
@@ -32,6 +33,8 @@ export class Reserve {
     private readonly onFatal: (error: FatalError) => void,
     /** Called when the reserve is released because the disk is full. */
     private readonly onSpent: () => void = () => {},
+    /** Deletes some kept files. Returns false if there are none. */
+    private readonly freeKept: () => boolean = () => false,
   ) {
     // The file is renamed only once it is durable, so it is complete if it exists.
     this.#isAllocated = fileSystem.exists(RESERVE_FILE);
@@ -51,9 +54,9 @@ export class Reserve {
     return this.#isAllocated;
   }
 
-  /** Frees the reserved space. Returns false if there was none. */
+  /** Frees kept files, or else the reserved space. Returns false if there was neither. */
   release(): boolean {
-    if (this.#cancel()) return true;
+    if (this.freeKept() || this.#cancel()) return true;
     if (!this.#isAllocated) return false;
     this.#isAllocated = false;
     const isFreed = Reserve.drop(this.fileSystem);
@@ -71,6 +74,7 @@ export class Reserve {
       if (this.#restoring !== file) return;
       if (error instanceof NoSpaceError) {
         this.#cancel();
+        this.#freeKeptOrFail();
         return;
       }
       if (error) {
@@ -109,8 +113,17 @@ export class Reserve {
     } catch (error) {
       file?.close();
       if (this.fileSystem.exists(TEMPORARY)) this.fileSystem.remove(TEMPORARY);
-      if (error instanceof NoSpaceError) return null;
-      throw error;
+      if (!(error instanceof NoSpaceError)) throw error;
+      return this.freeKept() ? this.#fill() : null;
+    }
+  }
+
+  /** Makes space for the next `restore`, on a file system that reports a full disk only in syncs. */
+  #freeKeptOrFail(): void {
+    try {
+      this.freeKept();
+    } catch (error) {
+      this.onFatal(writeFailed(this.fileSystem.describe(""), error));
     }
   }
 

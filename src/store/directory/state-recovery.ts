@@ -18,6 +18,7 @@ import {
 import { loadSnapshot } from "../snapshots/snapshot-loader";
 import { adviceForDamage } from "./data-files";
 import type { DurableMark } from "./hard-state-slot";
+import { findKeptSets, keepFile, keptSet } from "./kept-files";
 
 export interface StateRecoveryOptions {
   /** The last recorded durable position of the log. */
@@ -60,10 +61,10 @@ export function recoverState(
   options: StateRecoveryOptions,
 ): RecoveredState {
   const damages: DamagedSnapshot[] = [];
-  const found = findSnapshots(fileSystem);
   const usable = findUsable(fileSystem, options, damages);
   const log = recoverLog(fileSystem, options.mark, usable?.snapshot.info ?? null);
-  const older = olderThan(usable, found)
+  if (usable !== null) keepReplacedSnapshots(fileSystem, usable.snapshot.info);
+  const older = olderThan(usable, findSnapshots(fileSystem))
     .slice(0, options.snapshotsKept - 1)
     .flatMap((snapshot) => infoOrDamage(fileSystem, snapshot, damages) ?? []);
   return {
@@ -81,13 +82,28 @@ export function recoverState(
  */
 export function cleanUpSnapshots(
   fileSystem: FileSystem,
-  { damages, published }: Pick<RecoveredState, "damages" | "published">,
+  { damages, log, published }: Pick<RecoveredState, "damages" | "log" | "published">,
 ): void {
+  const isCovered = ({ lastIndex }: DamagedSnapshot) => lastIndex <= log.log.lastIndex;
+  const set = keptSet("damaged", damages[0]?.lastIndex ?? 0);
+  for (const { name } of damages.filter((damage) => !isCovered(damage))) {
+    if (fileSystem.exists(name)) keepFile(fileSystem, name, set);
+  }
   quarantineSnapshots(
     fileSystem,
-    damages.map(({ name }) => name),
+    damages.filter(isCovered).map(({ name }) => name),
   );
   keepOnly(fileSystem, published);
+}
+
+/** If the log before `newest` was kept, the snapshots that only it continued join its set. */
+function keepReplacedSnapshots(fileSystem: FileSystem, newest: SnapshotInfo): void {
+  const set = keptSet("replaced", newest.lastIndex);
+  if (!findKeptSets(fileSystem, "replaced").includes(set)) return;
+  const neededIndex = requiredSnapshotIndex(fileSystem);
+  for (const { lastIndex, name } of findSnapshots(fileSystem)) {
+    if (lastIndex < Math.min(neededIndex, newest.lastIndex)) keepFile(fileSystem, name, set);
+  }
 }
 
 /** Loads the newest intact snapshot that connects to the log. Returns null if there is none. */

@@ -8,7 +8,13 @@ import {
   type Term,
 } from "../../model/types";
 import { defaultStoreLimits, type StoreLimits } from "../limits";
-import { type AppendOptions, type LogStore, NoSpaceError, type TermDurability } from "../ports";
+import {
+  type AppendOptions,
+  type KeptSet,
+  type LogStore,
+  NoSpaceError,
+  type TermDurability,
+} from "../ports";
 
 interface Batch {
   readonly entries: readonly LogEntry[];
@@ -111,10 +117,10 @@ export class BufferingLog implements LogStore {
   }
 
   /** Also drops the buffered entries, because the snapshot replaces the log that they extend. */
-  reset(last: { readonly index: LogIndex; readonly term: Term }): void {
+  reset(last: { readonly index: LogIndex; readonly term: Term }, keptAs?: KeptSet): void {
     this.#buffered = [];
     this.#recent.length = 0;
-    this.#log.reset(last);
+    this.#log.reset(last, keptAs);
   }
 
   restoreReserve(): void {

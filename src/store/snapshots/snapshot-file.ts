@@ -3,8 +3,9 @@ import { AssertionError, assert } from "../../base/assert";
 import { FatalError } from "../../model/errors";
 import { type LogIndex, logIndex, type SnapshotInfo, type Term, term } from "../../model/types";
 import { syncFailed, temporaryName, writeFailed } from "../directory/data-files";
+import { type DiscardOptions, discardFile } from "../directory/kept-files";
 import { withReserve } from "../directory/reserve";
-import { type File, type FileSystem, NoSpaceError, type RemoveOptions } from "../ports";
+import { type File, type FileSystem, NoSpaceError } from "../ports";
 import { END_BYTES, readEnd } from "./snapshot-format";
 
 export interface SnapshotFileOptions {
@@ -125,7 +126,7 @@ export class SnapshotFile {
 }
 
 const NAME = /^snapshot-(\d{16})-(\d{16})\.balsa$/;
-const DAMAGED_SUFFIX = ".damaged";
+export const DAMAGED_SUFFIX = ".damaged";
 
 /** A file whose name matches the snapshot pattern. */
 export interface FoundSnapshot {
@@ -182,15 +183,15 @@ export function quarantineSnapshots(fileSystem: FileSystem, names: readonly stri
 }
 
 /**
- * Removes all other snapshots without a sync. If a crash restores any, the next start removes them.
+ * Discards all other snapshots without a sync. If a crash restores any, the next start does so.
  */
 export function keepOnly(
   fileSystem: FileSystem,
   kept: readonly SnapshotInfo[],
-  options?: RemoveOptions,
+  options?: DiscardOptions,
 ): void {
   const names = new Set(kept.map(snapshotName));
   for (const { name } of findSnapshots(fileSystem)) {
-    if (!names.has(name)) fileSystem.remove(name, options);
+    if (!names.has(name)) discardFile(fileSystem, name, options);
   }
 }

@@ -22,11 +22,17 @@ const begins: ReturnType<ReplicatorDriver["beat"]> = {
   sent: [["chunk", 0, 10]],
 };
 
+/** Heartbeats first name these compacted entries. */
+const beginsAfter = (...indexes: number[]): typeof begins => ({
+  ...begins,
+  sent: [...indexes.map((index): Sent => [index, null]), ...begins.sent],
+});
+
 /** A log of eight entries with four compacted, and a peer whose log ends at 2. */
 function probing(log = compactedLog(8, 4)): ReplicatorDriver {
   const driver = new ReplicatorDriver(log, window, snapshot);
   driver.beat();
-  expect(driver.reject(log.lastIndex, [3, null])).toEqual(begins);
+  expect(driver.reject(log.lastIndex, [3, null])).toEqual(beginsAfter(1, 2));
   return driver;
 }
 
@@ -54,6 +60,20 @@ describe("starting a snapshot transfer", () => {
     probing();
   });
 
+  test("first names the peer's last entry, and those around the last changes of term", () => {
+    const log = compact(logOf(1, 1, 2, 2, 3, 3, 4, 4, 4, 5, 5, 5, 5, 5, 6, 6), logIndex(15));
+    const driver = new ReplicatorDriver(log, window, snapshot);
+    driver.beat();
+    expect(driver.reject(16, [13, null])).toEqual(beginsAfter(3, 4, 5, 6, 7, 9, 10, 12));
+  });
+
+  test("does not name the last entry of a peer that it first met after compacting it", () => {
+    const driver = new ReplicatorDriver(compactedLog(8, 4), window, snapshot);
+    driver.firstMetAtBase = 4;
+    driver.beat();
+    expect(driver.reject(8, [4, null])).toEqual(beginsAfter(1, 2));
+  });
+
   test("starts when the whole log is compacted", () => {
     const driver = new ReplicatorDriver(emptyLogAfter(snapshot), window, snapshot);
     expect(driver.beat().sent).toEqual([[5, null]]);
@@ -64,7 +84,7 @@ describe("starting a snapshot transfer", () => {
     const driver = new ReplicatorDriver(compactedLog(8, 4), window, snapshot);
     driver.accept(8);
     expect(driver.state).toBe("replicate");
-    expect(driver.reject(8, [3, null])).toEqual(begins);
+    expect(driver.reject(8, [3, null])).toEqual(beginsAfter(1, 2));
   });
 
   test("does not start if the peer has the entry at the log's base", () => {
@@ -82,7 +102,7 @@ describe("starting a snapshot transfer", () => {
     driver.lose();
     expect(driver.compact(compactedLog(8, 4))).toEqual({ state: "probe.idle", sent: [] });
     expect(driver.beat()).toEqual({ state: "probe.waiting", sent: [[4, [5, 8]]] });
-    expect(driver.reject(4, [2, null])).toEqual(begins);
+    expect(driver.reject(4, [2, null])).toEqual(beginsAfter(1));
   });
 
   test("does not start just because entries in flight were compacted", () => {
@@ -234,7 +254,7 @@ describe("a snapshot transfer with lost chunks", () => {
     expect(sent).toEqual([]);
     expect(driver.progress.transfer).toBeNull();
     expect(driver.beat().sent).toEqual([[4, [5, 8]]]);
-    expect(driver.reject(4, [3, null])).toEqual(begins);
+    expect(driver.reject(4, [3, null])).toEqual(beginsAfter(1, 2));
   });
 });
 

@@ -1,0 +1,70 @@
+/** Histories in which one node has the only copy of acknowledged writes, and must not delete it. */
+
+import { logIndex } from "../../src/model/types";
+import type { Simulation } from "../../src/simulation/cluster/simulation";
+import type { SimulatedNode } from "../../src/simulation/node/node";
+import { writeCorruptionMarker } from "../../src/store/directory/corruption-marker";
+import { LAST_COPY } from "./check-names";
+import { watchLastCopies } from "./invariants/last-copy";
+import { Fork, recoverNode } from "./recovery";
+import { Revert, type Step } from "./reverts";
+
+export function checkLastCopies({ cluster }: Simulation): void {
+  cluster.observe(watchLastCopies(cluster, (detail) => cluster.violate(LAST_COPY, detail)));
+}
+
+/** Takes the older copies far enough that their logs begin after the end of the newest. */
+export const OUTRUN: readonly Step[] = [
+  ...(["write", "write", "write", "write", "snapshot"] as const),
+  ...(["write", "snapshot", "write", "snapshot"] as const),
+];
+
+/** Starts the newest copy only after the others have taken the `later` steps. */
+export function playLateCopy(seed: string, ahead: readonly Step[], later: readonly Step[]): Revert {
+  const revert = new Revert(seed, 3, ahead, checkLastCopies);
+  revert.startOlderFirst(later);
+  return revert;
+}
+
+/** The newest copy is found to have diverged before it is found to be a fork. */
+export function playDivergedCopy(seed: string): Revert {
+  const revert = new Revert(seed, 3, ["write"], checkLastCopies);
+  const { disk, witness } = revert.newest;
+  const marker = { upTo: logIndex(witness.lastIndex), reason: "a majority has another state" };
+  writeCorruptionMarker(disk.mount({ setTimeout: () => null }), marker);
+  revert.startOlderFirst(["write", "write"]);
+  return revert;
+}
+
+/** Removes a running named node, and lets it join again. */
+export function rejoin(fork: Fork, node: SimulatedNode, side: readonly SimulatedNode[]): void {
+  const { sim } = fork;
+  sim.removeMember(node).wait();
+  sim.until(() => !node.isUp, 10_000);
+  sim.boot(node);
+  fork.awaitVoters(side);
+}
+
+/** A recovery gives up a write. Its only holder joins the recovered cluster, and then rejoins. */
+export function playSecondRejoin(seed: string): { fork: Fork; holder: SimulatedNode } {
+  const fork = new Fork(seed, true);
+  const { old, recovered, sim } = fork;
+  checkLastCopies(sim);
+  const [holder, lost] = old;
+  const [survivor] = recovered;
+  if (!holder || !lost || !survivor) throw new Error("the cluster has three nodes");
+  fork.write(sim.nodes, "known");
+  sim.kill(survivor);
+  fork.write(old, "given up");
+  sim.kill(holder);
+  sim.wipe(lost);
+  recoverNode(sim, survivor);
+  sim.boot(survivor);
+  fork.write(recovered, "recovered");
+  const side = [survivor, holder, lost];
+  for (const node of [holder, lost]) sim.boot(node);
+  fork.awaitVoters(side);
+  fork.write(side, "joined");
+  rejoin(fork, holder, side);
+  return { fork, holder };
+}

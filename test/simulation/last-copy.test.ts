@@ -1,0 +1,149 @@
+/** A node deletes its files only if the cluster is known to have their writes. */
+import { describe, expect, test } from "bun:test";
+import { simulate } from "../../src/simulation";
+import {
+  checkLastCopies,
+  OUTRUN,
+  playDivergedCopy,
+  playLateCopy,
+  playSecondRejoin,
+  rejoin,
+} from "../checker/last-copies";
+import { Revert } from "../checker/reverts";
+import { CopiedFiles, salvageNow } from "../store/salvage/copied-files";
+
+const keptOn = ({ disk }) => disk.list().filter((name) => name.startsWith("kept-"));
+
+/** Salvages one set of kept files, as the manual describes, and returns the revision. */
+function salvageKept(node): number {
+  const copy = CopiedFiles.of(node.disk);
+  const kept = keptOn(node).map((name) => [
+    name.replace(/^kept-\w+-\d+-/, ""),
+    copy.files.get(name),
+  ]);
+  copy.files.clear();
+  for (const [name, bytes] of kept) copy.files.set(name, bytes);
+  return salvageNow([copy]).state.revision;
+}
+
+describe("the newest copy starts after the others have compacted their logs", () => {
+  test.each([
+    ["under their first leader", OUTRUN],
+    ["after more elections", ["write", "write", "elect", "elect", ...OUTRUN, "elect"]],
+  ])("and stops %s", (_, later) => {
+    const revert = playLateCopy("1", ["write"], later);
+    expect(() => revert.checkNewestHasStopped()).not.toThrow();
+    expect(revert.older.map(({ isUp }) => isUp)).toEqual([true, true]);
+  });
+
+  test.each([
+    ["the leader has restarted since", ["write"], [...OUTRUN, "restart"], 8],
+    ["the leader has reused its last term", ["elect", "write"], OUTRUN, 8],
+    ["an earlier leader has reused it", ["elect", "write"], [...OUTRUN, "elect", ...OUTRUN], 8],
+    ["it has snapshots", ["write", "snapshot", "write", "snapshot"], [...OUTRUN, "restart"], 12],
+  ])("and keeps its files if %s", (_, ahead, later, revision) => {
+    const { lastValue, newest, sim } = playLateCopy("1", ahead, later);
+    expect(sim.textAt(newest, "key")).toBe(lastValue);
+    expect(salvageKept(newest)).toBe(revision);
+  });
+
+  test("and keeps a single write that it does not know to be committed", () => {
+    const { newest } = playLateCopy("1", ["writeOnce"], OUTRUN);
+    expect(salvageKept(newest)).toBe(5);
+  });
+
+  test("and keeps its files if it loses power at any step of the installation", () => {
+    const ahead = ["write", "snapshot", "write", "snapshot", "write"];
+    let step = 0;
+    for (let hasCrashed = true; hasCrashed; step++) {
+      const revert = new Revert(`${step}`, 3, ahead, checkLastCopies);
+      const { newest, sim } = revert;
+      let remaining = Number.POSITIVE_INFINITY;
+      hasCrashed = false;
+      newest.diskFault = ({ kind, name }) => {
+        if (kind === "rename" && name.includes(".received")) remaining = step;
+        if (hasCrashed || !["rename", "syncDirectory"].includes(kind) || remaining-- > 0)
+          return null;
+        hasCrashed = true;
+        return { kind: "crash" };
+      };
+      revert.startOlderFirst([...OUTRUN, "restart"]);
+      newest.diskFault = () => null;
+      sim.boot(newest);
+      revert.perform(["write", "snapshot", "write", "snapshot"]);
+      expect(salvageKept(newest)).toBe(16);
+    }
+    expect(step).toBeGreaterThan(5);
+  });
+});
+
+describe("a healthy node that needs a snapshot keeps nothing", () => {
+  /** Returns the kept files of the node that `leave` has stopped or isolated. */
+  function catchUp(leave, meanwhile = () => {}) {
+    const sim = simulate({ seed: 1, nodes: 3, streams: true });
+    const write = (on = sim.leader()) => {
+      for (let count = 0; count < 10; count++) sim.set("key", "x".repeat(500), { on }).wait();
+    };
+    write();
+    const node = leave(sim);
+    sim.run(2000);
+    const leader = () => sim.leader({ except: [node] });
+    write(leader());
+    meanwhile(sim, node);
+    for (let round = 0; round < 3; round++) {
+      write(leader());
+      for (const other of sim.others(node)) sim.takeSnapshot(other).wait();
+    }
+    sim.heal();
+    sim.boot(node);
+    sim.run(3000);
+    expect(node.running.actor.raft.context.snapshot).not.toBeNull();
+    return keptOn(node);
+  }
+
+  const kill = (sim, node) => {
+    sim.kill(node);
+    return node;
+  };
+  const killFollower = (sim) => kill(sim, sim.others(sim.leader())[0]);
+
+  test("after an outage", () => {
+    expect(catchUp(killFollower)).toEqual([]);
+  });
+
+  test("after an outage with elections", () => {
+    const elect = (sim, node) => sim.transfer(sim.others(node, sim.leader())[0]).wait();
+    expect(catchUp(killFollower, elect)).toEqual([]);
+  });
+
+  test("after it was stopped as the leader", () => {
+    expect(catchUp((sim) => kill(sim, sim.leader()))).toEqual([]);
+  });
+
+  test("after it was isolated as the leader, with entries that were never committed", () => {
+    const isolateLeader = (sim) => {
+      const on = sim.leader();
+      sim.isolate(on);
+      sim.set("key", "uncommitted", { on });
+      return on;
+    };
+    expect(catchUp(isolateLeader)).toEqual([]);
+  });
+});
+
+test("a diverged node keeps the writes that only it has, and copies the state", () => {
+  const { lastValue, newest, sim } = playDivergedCopy("1");
+  expect(sim.textAt(newest, "key")).toBe(lastValue);
+  expect(salvageKept(newest)).toBe(8);
+});
+
+test("rejoins keep the files from before a recovery, and none that the cluster has", () => {
+  const { fork, holder } = playSecondRejoin("1");
+  const kept = keptOn(holder);
+  expect(salvageKept(holder)).toBe(3);
+  for (const key of ["third", "fourth"]) {
+    fork.write(fork.sim.nodes, key);
+    rejoin(fork, holder, fork.sim.nodes);
+  }
+  expect(keptOn(holder)).toEqual(kept);
+});
