@@ -15,7 +15,7 @@ import { StartupError } from "../../model/errors";
 import { backupFile } from "../../platform/files";
 import { KvProjection } from "../../store/kv/kv-projection";
 import type { SnapshotHead } from "../../store/ports";
-import { SnapshotLoader } from "../../store/snapshots/snapshot-loader";
+import { SnapshotLoader, type SnapshotSource } from "../../store/snapshots/snapshot-loader";
 
 export interface LocatedBackup extends ListedBackup {
   /** The path or URL that `--restore` accepts. */
@@ -148,11 +148,17 @@ export async function findUnscheduled(directory: string): Promise<readonly Unsch
 export async function readBackupHead(path: string): Promise<SnapshotHead | null> {
   try {
     await using file = await open(path);
-    const loader = new SnapshotLoader({
-      file: backupFile(path, file.fd),
-      expected: {},
-      makeProjection: () => new KvProjection(),
-    });
+    return readHead(backupFile(path, file.fd));
+  } catch {
+    return null;
+  }
+}
+
+/** Like `readBackupHead`, for an open file. */
+export function readHead(file: SnapshotSource): SnapshotHead | null {
+  try {
+    const makeProjection = () => new KvProjection();
+    const loader = new SnapshotLoader({ file, expected: {}, makeProjection });
     loader.step();
     return loader.head;
   } catch {

@@ -409,3 +409,10 @@ describe("the recovery plan", () => {
     ]);
   });
 });
+
+test("a clock that is over a day behind the log blocks a recovery", () => {
+  const survivor = Survivor.withEntries(3);
+  const dayMs = 24 * 3_600_000;
+  expect(survivor.plan(null, 1 - dayMs).warnings).toEqual([]);
+  expect(survivor.plan(null, -dayMs).warnings).toEqual([expect.stringContaining("set the clock")]);
+});

@@ -11,7 +11,7 @@ import {
   revision,
 } from "../../../src/model/types";
 import type { StoreOptions } from "../../../src/store/directory/open-store";
-import { checkClock, RESTORE_STEP } from "../../../src/store/directory/restore";
+import { RESTORE_STEP } from "../../../src/store/directory/restore";
 import { KvProjection } from "../../../src/store/kv/kv-projection";
 import { randomFrom } from "../../support/seeded-random";
 import { AppliedLog, setCommand } from "../kv/applied-log";
@@ -263,9 +263,4 @@ test("a start without --restore ignores the remains of an interrupted restore", 
     expect(projection.size).toBe(0);
     expect(rig.names).toEqual([]);
   }
-});
-
-test("a clock from before 2025 is refused", () => {
-  expect(() => checkClock(Date.UTC(2024, 11, 31))).toThrow(/shows 2024-12-31.*set the clock/);
-  expect(() => checkClock(Date.UTC(2025, 0, 2))).not.toThrow();
 });
