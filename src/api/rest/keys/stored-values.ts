@@ -14,12 +14,17 @@ import { readTxn } from "./txn-body";
 
 /** The levels around the value of a conditional write: `{"then":[{"then":[{"value":…}]}]}`. */
 const ENVELOPE_DEPTH = 5;
+/** Space beside the largest value for its key, the state of its job, and their conditions. */
+export const ENVELOPE_BYTES = 16 * 1024;
 
 export const hasStoredValues = ({ headers }: Request): boolean => headers.has(STORED_VALUES_HEADER);
 
-export const storedValueLimits = ({
-  requestBytesMax,
-}: RequestLimits): Pick<CallOptions, "valueBytesMax"> => ({ valueBytesMax: requestBytesMax });
+export const storedValueLimits = (
+  limits: RequestLimits,
+): Pick<CallOptions, "limits" | "valueBytesMax"> => ({
+  limits: { ...limits, requestBytesMax: limits.requestBytesMax + ENVELOPE_BYTES },
+  valueBytesMax: limits.requestBytesMax,
+});
 
 /** Reads a transaction, and applies the limit on nesting to each value instead of the body. */
 export function readStoredValuesTxn(source: string, operationsMax: number): Txn {

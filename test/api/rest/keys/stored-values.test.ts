@@ -1,5 +1,6 @@
 /** The limits of the transactions that `balsa import` and `balsa rollback` send. */
 import { expect, test } from "bun:test";
+import { ENVELOPE_BYTES } from "../../../../src/api/rest/keys/stored-values";
 import { JSON_DEPTH_MAX, TXN_BYTES_MAX, VALUE_BYTES_MAX } from "../../../../src/model/limits";
 import {
   DEFAULT_REQUEST_LIMITS,
@@ -14,6 +15,7 @@ const text = (bytes) => `"${"v".repeat(bytes)}"`;
 const nested = (depth) => "[".repeat(depth) + "]".repeat(depth);
 const set = (value, key = "k") => `{"set":"${key}","value":${value}}`;
 const txn = (...operations) => `{"then":[${operations.join()}]}`;
+const LARGEST = set(text(TXN_BYTES_MAX));
 
 async function statusOf(body, headers, options = {}) {
   return (await testApi(options).send("POST", "/v1/txn", { body, headers })).status;
@@ -21,6 +23,7 @@ async function statusOf(body, headers, options = {}) {
 
 test.each([
   ["a value above the limit of HTTP", txn(set(text(VALUE_BYTES_MAX + 1))), 413],
+  ["an envelope beside the largest value", txn(LARGEST, set(text(ENVELOPE_BYTES - 2), "l")), 413],
   ["the deepest value", txn(txn(set(nested(JSON_DEPTH_MAX)))), 400],
 ])("%s needs the header", async (_, body, refusal) => {
   expect([await statusOf(body, STORED), await statusOf(body, {})]).toEqual([200, refusal]);
@@ -28,7 +31,7 @@ test.each([
 
 test.each([
   ["a value above the request limit", txn(set(text(TXN_BYTES_MAX + 1))), 413],
-  ["values that add up to more", txn(set(text(1_000_000)), set(text(1_000_000), "other")), 413],
+  ["more than an envelope beside it", txn(LARGEST, set(text(ENVELOPE_BYTES - 1), "l")), 413],
   ["a value that is too deep", txn(set(nested(JSON_DEPTH_MAX + 1))), 400],
   ["such a value in else", `{"else":[${set(nested(JSON_DEPTH_MAX + 1))}]}`, 400],
   [
