@@ -140,3 +140,27 @@ export function collectGarbageNear(limitBytes: number): void {
   };
   check();
 }
+
+/** Processing data leaves several times its size as garbage. */
+const MINOR_COLLECTION_BYTES = 4 * 1024 * 1024;
+/** The growth of the resident memory that starts a full collection. */
+const FULL_COLLECTION_GROWTH = 1.15;
+
+/**
+ * Returns a function to call with the size of each piece of data that a bulk command has processed.
+ * Beside a large input, the runtime would let the garbage grow to twice the input's size. Minor
+ * collections are cheap, but miss what has waited for a response.
+ */
+export function createCollector(): (bytes: number) => void {
+  let processedBytes = 0;
+  let baseBytes = readResidentBytes() ?? 0;
+  return (bytes) => {
+    processedBytes += bytes;
+    if (processedBytes < MINOR_COLLECTION_BYTES) return;
+    processedBytes = 0;
+    const residentBytes = readResidentBytes() ?? 0;
+    const isFull = residentBytes > FULL_COLLECTION_GROWTH * baseBytes;
+    Bun.gc(isFull);
+    if (isFull) baseBytes = readResidentBytes() ?? 0;
+  };
+}

@@ -1,7 +1,6 @@
 /** The `rollback` command, which restores keys from history as new writes. */
 import type { CommandUnknownOpts } from "@commander-js/extra-typings";
 import { readPositive, readRevision } from "../arguments";
-import { writeEach } from "../batches";
 import type { Context, Run } from "../context";
 import { withExamples } from "../examples";
 import { EXIT, UsageError } from "../exit-codes";
@@ -11,7 +10,7 @@ import type { Difference } from "../rollback/differences";
 import { type Plan, planRollback } from "../rollback/plan";
 import { report } from "../rollback/report";
 import type { Span } from "../rollback/versions";
-import { conditionalWrite, inBatches } from "../rollback/writes";
+import { inBatches, writeBatch } from "../rollback/writes";
 
 interface Options {
   readonly prefix?: string;
@@ -88,7 +87,7 @@ const preview = ({ jobs, keys }: Plan): Outcome => ({
 });
 
 async function apply(context: Context, plan: Plan): Promise<Outcome> {
-  const { isJson, terminal, wallMs } = context;
+  const { isJson, terminal } = context;
   const { differences } = preview(plan);
   const total = formatKeyCount(differences.filter(({ skipped }) => skipped === null).length);
   const progress = createProgress(context);
@@ -97,8 +96,7 @@ async function apply(context: Context, plan: Plan): Promise<Outcome> {
   let done = 0;
   try {
     for (const batch of inBatches(plan)) {
-      const writes = batch.map((group) => conditionalWrite(group, wallMs()));
-      const revisions = await writeEach(context, writes);
+      const revisions = await writeBatch(context, batch);
       for (const [at, group] of batch.entries()) {
         if (revisions[at] === null) for (const difference of group) conflicts.add(difference);
         revision = revisions[at] ?? revision;

@@ -1,6 +1,6 @@
 /** Decides what a rollback does with one key. */
 import type { StoredValue } from "../../../client/index";
-import { toJson } from "../values";
+import { rawValue, toJson } from "../values";
 import type { Version, Versions } from "./versions";
 
 /** Expiry times are derived from the TTLs in separate responses, so they are not exact. */
@@ -16,8 +16,17 @@ const EXPIRY_TOLERANCE_MS = 2_000;
  */
 export type SkipReason = "leased" | "expired" | "extended" | "conflict";
 
+/** Stands for a value that the key still has. It is read again when the key is written. */
+export class KeptValue {
+  readonly bytes: number;
+
+  constructor(value: StoredValue) {
+    this.bytes = Buffer.byteLength(rawValue(value));
+  }
+}
+
 export interface Wanted {
-  readonly value: StoredValue;
+  readonly value: StoredValue | KeptValue;
   /** The wall time at which it expires, if it has a TTL. */
   readonly expiresAtMs: number | null;
 }
@@ -47,7 +56,7 @@ export function compareVersions(versions: Versions): Difference | null {
   return toDifference(versions, wantedOf(restored), null);
 }
 
-export const toDifference = (
+const toDifference = (
   { current, key, key_encoding }: Versions,
   wanted: Wanted | null,
   skipped: SkipReason | null,

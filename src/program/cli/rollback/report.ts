@@ -4,7 +4,7 @@ import { type Context, printResult } from "../context";
 import { formatKey } from "../format";
 import { type Column, renderTable } from "../table";
 import { formatValueCell } from "../values";
-import type { Difference, SkipReason } from "./differences";
+import { type Difference, KeptValue, type SkipReason } from "./differences";
 import type { Span } from "./versions";
 
 /** The text output lists this many keys. `--json` lists all. */
@@ -25,10 +25,15 @@ const ACTION_NAMES: Readonly<Record<Action, string>> = {
 const actionOf = ({ modRevision, skipped, wanted }: Difference): Action =>
   skipped ?? (wanted === null ? "delete" : modRevision === 0 ? "create" : "update");
 
+function formatOldValue({ wanted }: Difference): string {
+  if (wanted === null) return "-";
+  return wanted.value instanceof KeptValue ? "(unchanged)" : formatValueCell(wanted.value);
+}
+
 const COLUMNS: readonly Column<Difference>[] = [
   { heading: "ACTION", cell: (row) => ACTION_NAMES[actionOf(row)] },
   { heading: "KEY", cell: formatKey },
-  { heading: "OLD VALUE", cell: ({ wanted }) => (wanted ? formatValueCell(wanted.value) : "-") },
+  { heading: "OLD VALUE", cell: formatOldValue },
 ];
 
 export interface Rollback extends Span {

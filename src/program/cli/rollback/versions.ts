@@ -1,7 +1,8 @@
 /** Lists the keys of a prefix at the revisions that a rollback compares. */
 import type { KeyValue } from "../../../client/index";
 import { keyId } from "../../../client/keys/state-watch";
-import { LIST_ITEMS_MAX } from "../../../model/limits";
+import { LIST_BYTES_MAX, LIST_ITEMS_MAX } from "../../../model/limits";
+import { createCollector } from "../../../platform/memory";
 import { type Context, createOutageReporter } from "../context";
 
 /** The writes to undo are those after `toRevision`, up to `fromRevision`. */
@@ -81,6 +82,7 @@ class Listing {
   #unread: Version[] = [];
   /** Null after the last page. */
   #cursor: string | null | undefined;
+  readonly #collect = createCollector();
 
   constructor(
     private readonly context: Context,
@@ -110,6 +112,7 @@ class Listing {
     const { client, signal, wallMs } = this.context;
     const range = { prefix: this.prefix, revision: this.revision, limit: LIST_ITEMS_MAX, signal };
     while (this.needsPage) {
+      this.#collect(LIST_BYTES_MAX);
       const page = await client.page({ ...range, cursor: this.#cursor ?? undefined });
       const nowMs = wallMs();
       this.#cursor = page.next_cursor;

@@ -1,14 +1,17 @@
 /** Turns the plan of a rollback into conditional transactions. */
-import type { Operation, Txn } from "../../../client/index";
+import type { Operation, StoredValue } from "../../../client/index";
 import { TXN_OPERATIONS_MAX } from "../../../model/limits";
-import { inTransactions } from "../batches";
+import { createCollector } from "../../../platform/memory";
+import { inTransactions, writeEach } from "../batches";
+import type { Context } from "../context";
 import { BATCH_JOBS_MAX } from "../jobs";
 import { rawValue } from "../values";
-import type { Difference } from "./differences";
+import { type Difference, KeptValue } from "./differences";
 import type { Plan } from "./plan";
 
 /** The differences that are written together: a plain key, or the keys of a job. */
 type Group = readonly Difference[];
+type Values = ReadonlyMap<string, StoredValue>;
 
 /** A plain key takes two operations: a nested transaction and its write. */
 const BATCH_KEYS_MAX = TXN_OPERATIONS_MAX / 2;
@@ -16,31 +19,68 @@ const BATCH_KEYS_MAX = TXN_OPERATIONS_MAX / 2;
 /** Yields the contents of each transaction. Jobs come last, so that they run on restored data. */
 export function* inBatches({ jobs, keys }: Plan): Generator<readonly Group[]> {
   const isWritten = (group: Group) => group.every(({ skipped }) => skipped === null);
-  yield* inTransactions(keys.map((key) => [key]).filter(isWritten), BATCH_KEYS_MAX, bytesOf);
-  yield* inTransactions(jobs.filter(isWritten), BATCH_JOBS_MAX, bytesOf);
+  const collect = createCollector();
+  const measure = (group: Group) => {
+    const bytes = group.reduce((sum, difference) => sum + bytesOf(difference), 0);
+    collect(bytes);
+    return bytes;
+  };
+  yield* inTransactions(keys.map((key) => [key]).filter(isWritten), BATCH_KEYS_MAX, measure);
+  yield* inTransactions(jobs.filter(isWritten), BATCH_JOBS_MAX, measure);
 }
 
-const bytesOf = (group: Group): number =>
-  group.reduce((sum, { key, wanted }) => {
-    const valueBytes = wanted === null ? 0 : Buffer.byteLength(rawValue(wanted.value));
-    // The condition repeats the key.
-    return sum + 2 * Buffer.byteLength(key) + valueBytes;
-  }, 0);
+function bytesOf({ key, wanted }: Difference): number {
+  // The condition repeats the key.
+  const keyBytes = 2 * Buffer.byteLength(key);
+  if (wanted === null) return keyBytes;
+  const { value } = wanted;
+  return keyBytes + (value instanceof KeptValue ? value.bytes : Buffer.byteLength(rawValue(value)));
+}
 
-/** Writes the keys only if they are still as the plan saw them, so no concurrent write is lost. */
-export const conditionalWrite = (group: Group, nowMs: number): Txn => ({
-  if: group.map(({ key, key_encoding, modRevision }) => ({
-    key,
-    ...(key_encoding && { key_encoding }),
-    mod_revision: modRevision,
-  })),
-  then: group.map((difference) => operationOf(difference, nowMs)),
+/**
+ * Writes each group only if its keys are still as the plan saw them, so no concurrent write is
+ * lost. Returns for each the revision at which it was written, or null.
+ */
+export async function writeBatch(
+  context: Context,
+  batch: readonly Group[],
+): Promise<(number | null)[]> {
+  const kept = await readKeptValues(context, batch);
+  const nowMs = context.wallMs();
+  const writes = batch.map((group) => ({
+    if: group.map(conditionOf),
+    then: group.map((difference) => operationOf(difference, kept, nowMs)),
+  }));
+  return writeEach(context, writes);
+}
+
+async function readKeptValues(
+  { client, signal }: Context,
+  batch: readonly Group[],
+): Promise<Values> {
+  const then = batch
+    .flat()
+    .filter(({ wanted }) => wanted?.value instanceof KeptValue)
+    .map(({ key }) => ({ get: key }));
+  if (then.length === 0) return new Map();
+  const { results } = await client.txn({ then }, { signal });
+  if (!results) throw new Error("the node did not return the values that it read");
+  return new Map(results.flatMap(({ item }) => (item ? [[item.key, item.value]] : [])));
+}
+
+const conditionOf = ({ key, key_encoding, modRevision }: Difference) => ({
+  key,
+  ...(key_encoding && { key_encoding }),
+  mod_revision: modRevision,
 });
 
-function operationOf({ key, key_encoding, wanted }: Difference, nowMs: number): Operation {
+function operationOf(difference: Difference, kept: Values, nowMs: number): Operation {
+  const { key, key_encoding, wanted } = difference;
   const encoding = key_encoding && { key_encoding };
   if (wanted === null) return { delete: key, ...encoding };
-  const { expiresAtMs, value } = wanted;
+  const { expiresAtMs } = wanted;
+  // If a kept value has changed or is gone, the condition on its key fails.
+  const value = wanted.value instanceof KeptValue ? (kept.get(key) ?? null) : wanted.value;
   const ttl = expiresAtMs !== null && { ttlMs: Math.max(1, Math.ceil(expiresAtMs - nowMs)) };
   return { set: key, value, ...encoding, ...ttl };
 }
