@@ -1,5 +1,6 @@
 /** Tests of `export` and `import`. */
 import { describe, expect, test } from "bun:test";
+import { TXN_BYTES_MAX } from "../../../src/model/limits";
 import { TestCli } from "./command-line";
 
 const RECORDS = [
@@ -29,6 +30,11 @@ describe("an export equals the imported records", () => {
       "UTF-16 without a BOM": utf16(CLEAN),
       "big-endian UTF-16": utf16(`\ufeff${CLEAN}`).swap16(),
       "an array": `[${RECORDS.join()}]`,
+      "an array after a BOM": `\ufeff [${RECORDS.join(" , ")}]`,
+      "records that start on the last line of another": RECORDS.join(" ").replaceAll(
+        '"value"',
+        '\r\n"value"',
+      ),
       "an indented array": `[\n${RECORDS.join(",\n").replaceAll(',"', ',\n  "')}\n]\n`,
     }),
   )("%s", async (_, input) => {
@@ -146,7 +152,7 @@ test("large values are divided among transactions", async () => {
 });
 
 test.each([
-  ["text above the limit of HTTP", `"${"v".repeat(1_500_000)}"`],
+  ["the largest text", `"${"v".repeat(TXN_BYTES_MAX)}"`],
   ["bytes above the limit of HTTP", `"${"/".repeat(2_000_000)}","encoding":"base64"`],
   ["the deepest JSON", "[".repeat(512) + "]".repeat(512)],
 ])("import and rollback write %s", async (_, value) => {
@@ -195,7 +201,7 @@ describe("with a raised --max-request-bytes", () => {
 
   test.each([
     ["a larger value", 1, requestBytesMax + 1],
-    ["a long key with the largest value", 1_025, requestBytesMax],
+    ["a long key with the largest value", 20_000, requestBytesMax],
   ])("%s is refused before the first write", async (_, keyLength, valueLength) => {
     const cli = start();
     const input = GOOD + record("k".repeat(keyLength), valueLength);

@@ -282,3 +282,54 @@ test("an import changes the values of waiting jobs and dead letters", async () =
   expect(await queue.get("waiting")).toMatchObject({ state: "ready", value: "edited" });
   expect(await Array.fromAsync(queue.deadLetters.list())).toMatchObject([{ value: "edited" }]);
 });
+
+describe("a repeated import runs each job once", () => {
+  /** Interrupts an import of 100 jobs with `wrapTxn`, and repeats it when the worker is idle. */
+  async function importTwice(wrapTxn, wrapRepeatedTxn = (send, txn) => send(txn)) {
+    const queue = await begin();
+    await queue.addMany(jobs("ready", 100));
+    const undo = await mistake();
+    const ran: string[] = [];
+    await queue.work(({ id }) => ran.push(id));
+    const first = await undo.import({ wrapTxn }).catch(({ message }) => message);
+    await balsa.advance(1_000);
+    expect(await queue.counts()).toEqual({ ready: 0, delayed: 0, active: 0, dead: 0 });
+    if (first === "killed") await undo.import({ wrapTxn: wrapRepeatedTxn });
+    await balsa.advance(1_000);
+    return [ran.length, new Set(ran).size];
+  }
+  const kill = () => Promise.reject(Error("killed"));
+  /** Interrupts the import when its transaction with this number has been applied. */
+  function killAfter(count: number) {
+    let sent = 0;
+    return (send, txn) => (++sent < count ? send(txn) : send(txn).then(kill));
+  }
+
+  test.each([1, 2, 3, 4])("if the response to transaction %d is lost", async (count) => {
+    expect(await importTwice(killAfter(count))).toEqual([100, 100]);
+    expect(await balsa.client.count("mail/delayed/")).toBe(0);
+  });
+
+  test("if the last request arrives after the repeat has read the queue", async () => {
+    const delayed = [];
+    const delay = (send, txn) => delayed.push(() => send(txn)) && kill();
+    const overtake = async (send, txn) => {
+      await delayed.pop()?.();
+      await balsa.advance(1_000);
+      return send(txn);
+    };
+    expect(await importTwice(delay, overtake)).toEqual([100, 100]);
+  });
+
+  test("and is not needed if only the markers cannot be deleted", async () => {
+    const failDeletion = (send, txn) => (txn.then[0].delete ? kill() : send(txn));
+    expect(await importTwice(failDeletion)).toEqual([100, 100]);
+    expect(await balsa.client.count("mail/delayed/")).toBe(4);
+  });
+
+  test("but not in the mutant that writes no markers", async () => {
+    const interrupt = killAfter(1);
+    const withoutMarker = (send, txn) => interrupt(send, { then: txn.then.slice(0, -1) });
+    expect(await importTwice(withoutMarker)).toEqual([131, 100]);
+  });
+});

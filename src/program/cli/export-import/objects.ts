@@ -9,6 +9,8 @@ import type { Line } from "./lines";
 
 export interface SourceObject {
   readonly line: number;
+  /** The offset of its first byte in the file. */
+  readonly start: number;
   /** The number of characters before the object on its first line. */
   readonly offset: number;
   readonly text: string;
@@ -33,27 +35,29 @@ export function* findObjects(lines: Iterable<Line>): Generator<SourceObject> {
   let open: SourceObject | null = null;
   let depth = 0;
   let arrayLine: number | null = null;
-  for (const { number, text } of lines) {
-    let start = 0;
+  for (const { number, start: lineStart, text } of lines) {
+    /** Where the last object on this line starts: in `text`, and in the bytes of the file. */
+    let [from, start] = [0, lineStart];
     for (let at = 0; at < text.length; at++) {
       const character = text.charAt(at);
       if (open !== null) {
         if (character === '"') at = endOfString(text, at);
         else if (character === "{") depth++;
         else if (character === "}" && --depth === 0) {
-          yield { ...open, text: open.text + text.slice(start, at + 1) };
+          yield { ...open, text: open.text + text.slice(from, at + 1) };
           open = null;
         }
       } else if (character === "{") {
-        open = { line: number, offset: at, text: "" };
-        [start, depth] = [at, 1];
+        start += Buffer.byteLength(text.slice(from, at));
+        open = { line: number, start, offset: at, text: "" };
+        [from, depth] = [at, 1];
       } else if (character === "[" && arrayLine === null) arrayLine = number;
       else if (character === "]" && arrayLine !== null) arrayLine = null;
       else if (!/[\s,]/.test(character)) throw notAnObject(number, text.slice(at));
     }
     if (open === null) continue;
-    const { line, offset, text: before }: SourceObject = open;
-    open = { line, offset, text: `${before}${text.slice(start)}\n` };
+    const before: SourceObject = open;
+    open = { ...before, text: `${before.text}${text.slice(from)}\n` };
     if (open.text.length > OBJECT_LENGTH_MAX) throw syntaxError(open);
   }
   if (open !== null) {
@@ -67,9 +71,12 @@ export function* findObjects(lines: Iterable<Line>): Generator<SourceObject> {
 
 /** Returns the offset of the closing quote, or the end of the line if there is none. */
 function endOfString(text: string, start: number): number {
-  let at = start + 1;
-  while (at < text.length && text[at] !== '"') at += text[at] === "\\" ? 2 : 1;
-  return at;
+  for (let end = text.indexOf('"', start + 1); end >= 0; end = text.indexOf('"', end + 1)) {
+    let backslashes = 0;
+    while (text[end - 1 - backslashes] === "\\") backslashes++;
+    if (backslashes % 2 === 0) return end;
+  }
+  return text.length;
 }
 
 function notAnObject(line: number, rest: string): UsageError {

@@ -8,8 +8,7 @@ import { REQUEST_LIMIT_CEILINGS } from "../../../model/request-limits";
 import { fieldSource, parseStrictJson, type StrictJson } from "../../../model/strict-json";
 import { UsageError } from "../exit-codes";
 import { toJson } from "../values";
-import { readLines } from "./lines";
-import { atFilePosition, findObjects, type SourceObject, syntaxError } from "./objects";
+import { atFilePosition, type SourceObject, syntaxError } from "./objects";
 
 /** Formats a key as one line. Revisions are omitted, because an import cannot restore them. */
 export const formatRecord = ({ expires_in_ms, key, key_encoding, value }: KeyValue): string =>
@@ -37,16 +36,14 @@ const FIELDS = ["key", "value", "key_encoding", "encoding", "expires_in_ms", "tt
 /** Accepted so that the items of `list --json` can be imported. */
 const IGNORED_FIELDS = ["create_revision", "mod_revision", "version"];
 
-/** Yields the records of a file. Throws a `UsageError` that names the line of an invalid one. */
-export function* readRecords(file: Buffer): Generator<ImportRecord> {
-  for (const object of findObjects(readLines(file))) {
-    const json = parseObject(object);
-    try {
-      yield toRecord(json, object.line);
-    } catch (error) {
-      if (!(error instanceof UsageError)) throw error;
-      throw new UsageError(`line ${object.line}: ${error.message}`);
-    }
+/** Throws a `UsageError` that names the line of an invalid record. */
+export function parseRecord(object: SourceObject): ImportRecord {
+  const json = parseObject(object);
+  try {
+    return toRecord(json, object.line);
+  } catch (error) {
+    if (!(error instanceof UsageError)) throw error;
+    throw new UsageError(`line ${object.line}: ${error.message}`);
   }
 }
 

@@ -1,0 +1,52 @@
+/**
+ * Lets a repeated import skip the jobs that workers have completed since it was interrupted.
+ *
+ * A completed job leaves no key. So each transaction with jobs also writes a marker that lists
+ * them, and an import that has finished deletes the markers. A marker names jobs, and not lines, so
+ * it also applies if the input was edited or exported again. It lies among the keys of its queue,
+ * so it needs no further rights, and is deleted with the queue.
+ */
+import { createHash } from "node:crypto";
+import { messageOf } from "../../../base/thrown";
+import { TXN_OPERATIONS_MAX } from "../../../model/limits";
+import { inTransactions } from "../batches";
+import type { Context } from "../context";
+import type { ImportJob } from "./check";
+
+/** Clients read only the keys in `delayed` that start with a digit. */
+const FOLDER = "/delayed/~imported/";
+/** In base64, which makes 96 bits. */
+const DIGEST_LENGTH = 16;
+
+export interface Marker {
+  readonly key: string;
+  readonly jobDigests: readonly string[];
+}
+
+const digestOf = (text: string): string =>
+  createHash("sha256").update(text).digest("base64url").slice(0, DIGEST_LENGTH);
+
+/** The position in a state key distinguishes a job from a later one with the same ID. */
+export const jobDigestOf = ({ stateKey }: ImportJob): string => digestOf(stateKey);
+
+export const markerPrefix = (queue: string): string => queue + FOLDER;
+
+export const isMarkerKey = (key: string): boolean =>
+  key.endsWith(FOLDER, key.length - DIGEST_LENGTH);
+
+export function createMarker(queue: string, jobs: readonly ImportJob[]): Marker {
+  const jobDigests = jobs.map(jobDigestOf);
+  return { key: markerPrefix(queue) + digestOf(jobDigests.join()), jobDigests };
+}
+
+/** A failure is only a warning, because an error would make the user repeat a complete import. */
+export async function deleteMarkers(context: Context, keys: Iterable<string>): Promise<void> {
+  try {
+    for (const batch of inTransactions(keys, TXN_OPERATIONS_MAX, (key) => Buffer.byteLength(key))) {
+      await context.client.txn({ then: batch.map((key) => ({ delete: key })) });
+    }
+  } catch (error) {
+    const left = `its keys in QUEUE${FOLDER} were not deleted: ${messageOf(error)}`;
+    context.terminal.printError(`balsa: warning: the import is complete, but ${left}`);
+  }
+}

@@ -1,0 +1,115 @@
+/** Plans the writes of a queue's jobs, against the keys that the cluster has for that queue. */
+import type { Txn } from "../../../client/index";
+import { parseStateKey } from "../../../client/queue/store";
+import { inTransactions } from "../batches";
+import type { Context } from "../context";
+import { BATCH_JOBS_MAX, findStates, type JobStates } from "../jobs";
+import type { ImportJob } from "./check";
+import { createMarker, isMarkerKey, jobDigestOf, type Marker, markerPrefix } from "./markers";
+import type { RecordFile } from "./record-file";
+
+/** The conditions in the write of a job. Each has a key about as long as that of its state. */
+const CONDITIONS_MAX = 4;
+
+/** What the cluster has of the input's jobs. */
+export interface StoredQueue {
+  /** The revisions of their values and states, and of all markers. */
+  readonly modRevisions: ReadonlyMap<string, number>;
+  readonly states: JobStates<{ readonly key: string }>;
+  /** The markers in which an interrupted import has listed any of them. */
+  readonly markers: readonly Marker[];
+}
+
+/** The contents of one transaction. */
+export interface JobBatch {
+  readonly line: number;
+  readonly writes: readonly Txn[];
+  readonly skipped: number;
+  readonly marker: Marker;
+}
+
+/** Reads at one revision, because a job that moves between pages would seem to have no state. */
+export async function readQueue(
+  { client, signal }: Context,
+  queue: string,
+  jobs: readonly ImportJob[],
+): Promise<StoredQueue> {
+  const range = { prefix: `${queue}/`, keysOnly: true, signal };
+  const { items, revision } = await client.page({ ...range, limit: 1 });
+  // This includes a new cluster, whose revision 0 cannot be read.
+  if (items.length === 0) return { modRevisions: new Map(), states: new Map(), markers: [] };
+
+  const valueKeys = new Set(jobs.map(({ valueKey }) => valueKey));
+  const isValueKey = (key: string) => valueKeys.has(key);
+  const modRevisions = new Map<string, number>();
+  const stateItems: { readonly key: string }[] = [];
+  for await (const { key, key_encoding, mod_revision } of client.list({ ...range, revision })) {
+    if (key_encoding !== undefined) continue;
+    const isState = parseStateKey(key).some(({ valueKey }) => isValueKey(valueKey));
+    if (isState) stateItems.push({ key });
+    if (isState || isValueKey(key) || isMarkerKey(key)) modRevisions.set(key, mod_revision);
+  }
+
+  const markers: Marker[] = [];
+  let digests: ReadonlySet<string> | undefined;
+  for await (const { key, value } of client.list({
+    prefix: markerPrefix(queue),
+    revision,
+    signal,
+  })) {
+    digests ??= new Set(jobs.map(jobDigestOf));
+    const jobDigests = Array.isArray(value) ? value.map(String) : [];
+    if (jobDigests.some((digest) => digests?.has(digest))) markers.push({ key, jobDigests });
+  }
+  return { modRevisions, states: findStates(stateItems, isValueKey), markers };
+}
+
+/** The batches depend only on the input, so every import of it uses the same markers. */
+export function* planQueue(
+  records: RecordFile,
+  queue: string,
+  jobs: readonly ImportJob[],
+  stored: StoredQueue,
+): Generator<JobBatch> {
+  const imported = new Set(stored.markers.flatMap(({ jobDigests }) => jobDigests));
+  const isCompleted = (job: ImportJob) =>
+    imported.size > 0 && !stored.modRevisions.has(job.valueKey) && imported.has(jobDigestOf(job));
+  const bytesOf = ({ stateIndex, stateKey, valueIndex }: ImportJob) =>
+    records.bytesOf(valueIndex) +
+    records.bytesOf(stateIndex) +
+    CONDITIONS_MAX * Buffer.byteLength(stateKey);
+  // The marker takes the place of one job.
+  for (const batch of inTransactions(jobs, BATCH_JOBS_MAX - 1, bytesOf)) {
+    const marker = createMarker(queue, batch);
+    const writes = batch
+      .filter((job) => !isCompleted(job))
+      .flatMap((job) => planJob(records, job, marker, stored) ?? []);
+    const line = records.lineOf(batch[0]?.stateIndex ?? 0);
+    yield { line, writes, skipped: batch.length - writes.length, marker };
+  }
+}
+
+/** Returns the write of a job, or null if that would give the job a second state. */
+function planJob(
+  records: RecordFile,
+  job: ImportJob,
+  marker: Marker,
+  { modRevisions, states }: StoredQueue,
+): Txn | null {
+  const { released, valueKey } = job;
+  const stateKey = released?.key ?? job.stateKey;
+  const storedKey = states.get(valueKey)?.key ?? stateKey;
+  const replaced = storedKey === stateKey ? [] : [storedKey];
+  // A state without a value belongs to no job, so it can be replaced.
+  if (replaced.length > 0 && modRevisions.has(valueKey)) return null;
+  // The marker changes if the last request of an interrupted import arrives late.
+  const guarded = [valueKey, stateKey, ...replaced, marker.key];
+  return {
+    if: guarded.map((key) => ({ key, mod_revision: modRevisions.get(key) ?? 0 })),
+    then: [
+      records.read(job.valueIndex).operation,
+      released ? { set: stateKey, value: released.value } : records.read(job.stateIndex).operation,
+      ...replaced.map((key) => ({ delete: key })),
+    ],
+  };
+}
