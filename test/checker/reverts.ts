@@ -106,7 +106,7 @@ export const REVERTS = {
   compactedEntry: story(COMPACT, []),
   olderSnapshot: story(
     ["elect", "elect", "write"],
-    ["write", "write", ...COMPACT, "elect", "elect"],
+    ["write", "write", ...COMPACT, "elect", "restart"],
   ),
   reusedTerm: story(["elect", "write", "write"], [], (revert) => revert.perform(["write"])),
   lowReadIndex: story(["elect", "write"], [], ({ newest, sim }) => {
@@ -115,7 +115,7 @@ export const REVERTS = {
   }),
   higherTerm: story(["elect", "elect", "write"], ["write"], ({ sim }) => sim.run(10_000)),
   restart: story(["write"], [], (revert) => {
-    revert.perform(["write", "write", ...COMPACT]);
+    revert.perform(["write", "write", ...COMPACT, "restart"]);
     revert.sim.boot(revert.newest);
     revert.sim.run(3000);
   }),

@@ -38,6 +38,7 @@ namedTest(
       await expectReplacement(nodes, 4 + at);
     }
     expect(readdirSync(data)).toContain("removed-identity.balsa");
+    expect(await read("/v1/why")).toContain("files are set aside (kept-* and removed-*)");
     expect(await read("/v1/why")).toContain("this node replaced itself");
     expect(await read("/metrics")).toContain("\nbalsa_recent_self_replacements 2\n");
     nodes.clearDamageRecords("c");
