@@ -5,7 +5,14 @@ import { TEST_MS_MAX } from "../../support/timeouts";
 import { enableAccounts } from "../harness/accounts";
 import { accessibilityViolations, hasBrowser, openPage, withBrowser } from "../harness/browser";
 import { withCluster } from "../harness/cluster";
-import { rolesOf, show, urlOf, waitForElement, waitForElements } from "./page-actions";
+import {
+  confirmMembers,
+  rolesOf,
+  show,
+  urlOf,
+  waitForElement,
+  waitForElements,
+} from "./page-actions";
 
 test.skipIf(!hasBrowser)(
   "the dashboard shows which prefixes and accounts hold the memory and the budgets",
@@ -31,6 +38,7 @@ test.skipIf(!hasBrowser)(
         await page.getByRole("button", { name: "Sign in" }).click();
         await waitForElement(page, '.panel-prefixes tr:has-text("o/open/") >> text=shop');
         await waitForElement(page, ".panel-owners >> text=shop");
+        await confirmMembers(page);
         await waitForElement(page, `.panel-budgets-${other.id} .holders >> text=shop 1`);
         expect(await page.locator(".panel-prefixes").textContent()).toContain("<img src=x>\\n/");
         expect(await accessibilityViolations(page)).toEqual([]);
