@@ -27,7 +27,7 @@ export function checkUnusedData(
   throw new StartupError(
     "bad_flag",
     `${dataDirectory} is empty, but ${other} has the data of a single node: start with that ` +
-      `node's flags and --data ${other} to use it, or with --data ./${dataDirectory} to start empty`,
+      `node's flags and --data ${other} to use it, or add --data ./${dataDirectory} to start empty`,
   );
 }
 

@@ -316,7 +316,7 @@ const replacedValuesSummed: Mutant = {
 
 const followersTrustLeader: Mutant = {
   id: "backups-left-to-unmounted-leader",
-  bug: "Only the leader stores backups, so the share gets none while the leader has not mounted it.",
+  bug: "Only the leader stores backups, so a share that it has not mounted gets none.",
   source: "Balsa 0.13.0",
   caughtBy: [BACKUP_UP_TO_DATE],
   patches: (countCall) => [replace(BackupScheduler.prototype, "checkAsFollower", () => countCall)],
