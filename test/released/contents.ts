@@ -151,6 +151,14 @@ async function expectKeysLeasesAndLocks({ expected, send }: Opened): Promise<voi
   }
 }
 
+/** A restore retires the leases of locks. */
+const withRetiredLeases = (expected: Expected): Expected => ({
+  ...expected,
+  leases: expected.leases.map((one) =>
+    expected.locks.some(({ lease }) => lease === one.lease) ? { ...one, ttl_ms: 0 } : one,
+  ),
+});
+
 async function expectTtlsAndQueues({ client, expected }: Opened): Promise<void> {
   for (const { key, ttl_ms } of expected.ttls ?? []) {
     expect((await client.get(key)).expires_in_ms).toBeWithin(ttl_ms - ELAPSED_MS_MAX, ttl_ms + 1);
@@ -242,7 +250,7 @@ function testNumberedCluster(release: Release): void {
     const { expected, folder } = data;
     const flags = ["--restore", await find(folder)];
     await withNodes(expected, { size: 1, flags }, async ([node]) => {
-      await expectKeysLeasesAndLocks(node);
+      await expectKeysLeasesAndLocks({ ...node, expected: withRetiredLeases(expected) });
       await expectTtlsAndQueues(node);
       const reads = expected.reads.filter(({ inBackup }) => inBackup);
       await expectExchanges(node.send, reads);

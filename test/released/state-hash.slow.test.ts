@@ -5,6 +5,7 @@
  */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { join } from "node:path";
+import { RETIRED_TTL_MS } from "../../src/model/lease";
 import { clusterId, diskId, initialConfiguration, logIndex, nodeId } from "../../src/model/types";
 import { backupFile, DataDirectory } from "../../src/platform/files";
 import {
@@ -12,6 +13,8 @@ import {
   openStore,
   type StoreOptions,
 } from "../../src/store/directory/open-store";
+import { KvProjection } from "../../src/store/kv/kv-projection";
+import { loadSnapshot, type SnapshotSource } from "../../src/store/snapshots/snapshot-loader";
 import { RELEASES, type Release, unpack } from "./releases";
 
 /** Each text has the applied index, the state hash and the content hash. */
@@ -153,6 +156,17 @@ function applyLog(opened: OpenedStore): void {
   for (const entry of entries) projection.apply(entry);
 }
 
+/** Gives retired leases the TTL and the deadline that they have in the backup. */
+function undoRetirement({ projection }: OpenedStore, file: SnapshotSource): void {
+  const backup = loadSnapshot({ file, expected: {}, makeProjection: () => new KvProjection() });
+  const { state } = projection;
+  for (const lease of state.leases.all()) {
+    if (lease.ttlMs !== RETIRED_TTL_MS) continue;
+    const { deadlineMs, ttlMs } = backup.state.leases.get(lease.id);
+    state.setLease({ ...lease, deadlineMs, ttlMs });
+  }
+}
+
 async function withStore(
   path: string,
   options: Partial<StoreOptions>,
@@ -195,7 +209,7 @@ describe.each([...RELEASES])("the data of %s hashes as in the last release", (re
     });
   });
 
-  test("in the restored backup", async () => {
+  test("in the restored backup, apart from the leases that a restore retires", async () => {
     const id = clusterId("a".repeat(32));
     const founder = { id: nodeId(1), peerAddress: "127.0.0.1:1", diskId: null };
     const options = {
@@ -205,6 +219,7 @@ describe.each([...RELEASES])("the data of %s hashes as in the last release", (re
       restoreFrom: backupFile(join(data.folder, "backup.balsa")),
     };
     await withStore(join(data.folder, "restored"), options, (opened) => {
+      undoRetirement(opened, options.restoreFrom);
       expect(hashesOf(opened)).toBe(HASHES[release].restored);
     });
   });
