@@ -32,18 +32,19 @@ export async function buildImages(folder: string): Promise<void> {
     await $`${buildah} build ${flags} ${context}`.quiet();
     await $`${buildah} push ${image} docker-archive:${join(folder, archive)}:${image}`.quiet();
   };
-  const buildBalsa = async (root: string, archive: string) => {
+  const buildBalsa = async (root: string, archive: string, tag?: string) => {
     const flags = root === projectRoot && kindOf(EXECUTABLE) === "native" ? ["--native"] : [];
     await $`${join(root, "scripts/bun.sh")} scripts/build-rootfs.ts ${flags}`.cwd(root).quiet();
     const chart = await Bun.file(join(root, "deploy/helm/balsa/Chart.yaml")).text();
     const { appVersion } = Bun.YAML.parse(chart) as { appVersion: string };
     const [file, rootfs] = [join(root, "deploy/Containerfile"), join(root, "dist/rootfs")];
-    await build(file, rootfs, `${IMAGE_REPOSITORY}:${appVersion}`, archive);
+    await build(file, rootfs, `${IMAGE_REPOSITORY}:${tag ?? appVersion}`, archive);
   };
   await buildBalsa(projectRoot, ARCHIVES[0]);
   const released = checkOutVersion(RELEASE);
   try {
-    await buildBalsa(released, ARCHIVES[1]);
+    // Between releases, both charts have the same version.
+    await buildBalsa(released, ARCHIVES[1], RELEASE);
     cpSync(join(released, "deploy/helm/balsa"), join(folder, RELEASED_CHART), { recursive: true });
   } finally {
     rmSync(released, { recursive: true });

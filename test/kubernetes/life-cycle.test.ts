@@ -5,7 +5,7 @@ import { LEVEL_MAX } from "../../src/model/levels";
 import { disableDnsCache } from "../../src/platform/net/dns";
 import { projectRoot } from "../architecture/source";
 import { readPage } from "../support/markdown";
-import { IMAGE_REPOSITORY, PAUSE_IMAGE, RELEASED_CHART, RELEASED_LEVEL } from "./images";
+import { IMAGE_REPOSITORY, PAUSE_IMAGE, RELEASE, RELEASED_CHART, RELEASED_LEVEL } from "./images";
 import { OneNodeCluster, S3, STEP_MS_MAX, untilPasses } from "./one-node";
 import { Traffic } from "./traffic";
 
@@ -138,14 +138,14 @@ step("last release: install its chart and image", 3, async () => {
   const metadata = { name: "backups" };
   const claim = { apiVersion: "v1", kind: "PersistentVolumeClaim", metadata, spec };
   await cluster.api.kubectl("create -f -", claim);
-  await install(join(cluster.folder, RELEASED_CHART), VOLUME_BACKUPS);
+  await install(join(cluster.folder, RELEASED_CHART), `${VOLUME_BACKUPS},image.tag=${RELEASE}`);
   await startTraffic();
   expect((await status()).level).toBe(RELEASED_LEVEL);
 });
 
 step("last release: upgrade with unchanged values", 3, async () => {
   const before = await secrets();
-  await cluster.helm("upgrade", "balsa", CHART, "--reuse-values");
+  await upgrade("image.tag=");
   await settle(3);
   await untilPasses(async () => expect((await status()).level).toBe(LEVEL_MAX));
   expect(await secrets()).toBe(before);
@@ -157,6 +157,14 @@ step("last release: upgrade with unchanged values", 3, async () => {
   await cluster.helm("upgrade", "balsa", CHART, "--reuse-values");
   const isImmutable = "get secret balsa-tls balsa-auth -o jsonpath={.items[*].immutable}";
   expect(await kubectl(isImmutable)).toBe("true true");
+});
+
+step("last release: roll back", 3, async () => {
+  const version = () => kubectl("exec balsa-0 -- balsa --version");
+  const upgraded = await version();
+  await cluster.helm("rollback", "balsa", "1");
+  await settle(3);
+  expect(await version()).not.toBe(upgraded);
 });
 
 stage("last release: delete everything", async () => {
@@ -180,6 +188,12 @@ step("install", 3, async () => {
   expect(await statusOf("/metrics", { authorization: `Basic ${login}` })).toBe(200);
   const allowed = "get poddisruptionbudget balsa -o jsonpath={.status.disruptionsAllowed}";
   await untilPasses(async () => expect(await kubectl(allowed)).toBe("1"));
+});
+
+step("reset a lost password", 3, async () => {
+  await cluster.shell("echo lost | kubectl exec -i balsa-0 -- balsa auth passwd admin");
+  await untilPasses(() => expect(members()).rejects.toThrow("sign in"));
+  await cluster.shell(commandsOf("Certificates and passwords")[0]);
 });
 
 step("rolling update to a pinned ID and backups in S3 with a private CA", 3, async () => {

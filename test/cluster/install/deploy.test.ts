@@ -63,6 +63,14 @@ describe.skipIf(!hasPrograms({ helm: "kubernetes-helm" }, "conda-forge"))("the c
     expect(hasEtcdPort()).toEqual([false, false]);
   });
 
+  test("waives exactly the protections that are turned off", () => {
+    const waiversOf = (...values: string[]) =>
+      render(values).container.env.find(({ name }) => name === "BALSA_INSECURE")?.value;
+    expect(waiversOf()).toBeUndefined();
+    expect(waiversOf("tls.enabled=false")).toBe("plain-clients,plain-peers");
+    expect(waiversOf("auth.enabled=false")).toBe("no-accounts");
+  });
+
   test("creates no Secret without TLS and accounts, or if they exist", () => {
     const open = render(["tls.enabled=false", "auth.enabled=false"]);
     expect(open.container.readinessProbe.httpGet.scheme).toBe("HTTP");

@@ -1,6 +1,6 @@
 /**
- * Follows machines.md from the installation to a restore. A machine is a folder that stands
- * for its root directory, and the test takes the place of scp, sudo and systemd.
+ * Follows machines.md from the installation to a restore. A machine is a network namespace, and a
+ * folder that stands for its root directory. The test takes the place of scp, sudo and systemd.
  */
 import { expect } from "bun:test";
 import { readFileSync, writeFileSync } from "node:fs";
@@ -11,6 +11,7 @@ import { hasPrograms } from "../../../support/requirements";
 import { EVENT_MS_MAX } from "../../../support/timeouts";
 import { eventually } from "../../harness/deadline";
 import { Application } from "./application";
+import { createHosts } from "./hosts";
 import { type Operator, procedure, section } from "./operator";
 
 const UNIT = readPage("deploy/systemd/balsa.service");
@@ -32,6 +33,8 @@ class Machine {
     readonly operator: Operator,
     readonly name: string,
     readonly host: string,
+    /** The prefix that runs a command in its network. */
+    readonly on: string,
   ) {
     this.endpoint = `https://${host}:8080`;
     this.#root = operator.path(`machine-${name}`);
@@ -48,14 +51,17 @@ class Machine {
       else if (line === "systemctl stop balsa") await this.operator.stop(this.name, "SIGTERM");
       else if (!/^(useradd|journalctl) /.test(line)) {
         const command = this.#confine(line.replace(/^sudo -u balsa | -g balsa/, ""));
-        await this.operator.run(`cd ${this.#root}/root; ${command}`);
+        await this.operator.run(
+          `cd ${this.#root}/root; ${command.replace(/^balsa /, `${this.on} $&`)}`,
+        );
       }
     }
   }
 
   #start(): void {
     const setup = `set -a; ${unitSetting("Environment")}; . ${unitSetting("EnvironmentFile")}`;
-    this.operator.start(this.name, this.#confine(unitSetting("ExecStart")), this.#confine(setup));
+    const command = `${this.on} ${this.#confine(unitSetting("ExecStart"))}`;
+    this.operator.start(this.name, command, this.#confine(setup));
   }
 
   /** Installs and starts a new machine. `edit` adapts the page's settings. */
@@ -84,6 +90,43 @@ class Machine {
   }
 }
 
+/** Tries every port from a machine that has no credentials, and a CA of its own. */
+async function expectNoAccess(operator: Operator, on: string): Promise<void> {
+  const range = `-d '{"key":"${btoa("greeting")}"}'`;
+  const requests = [
+    ...["get/greeting", "v1/backup", "cluster/status", "metrics"].map((path) => `8080/${path}`),
+    `8080/set -d '{"key":"greeting","value":"changed"}'`,
+    `8080/v1/auth/accounts -d '{"name":"other"}'`,
+    `2379/v3/kv/range ${range}`,
+    "9080/",
+  ];
+  for (const host of ["10.0.0.1", "10.0.0.2", "10.0.0.3"]) {
+    const curl = (url: string) =>
+      operator.run(`${on} curl -sk -m 20 -o response -w '%{http_code}' ${url} || true`);
+    expect(await curl(`https://${host}:8080/livez`)).toBe("200");
+    for (const request of requests) {
+      expect(await curl(`http://${host}:${request}`)).toBe("000");
+      expect(await curl(`https://${host}:${request}`)).toMatch(/^(000|400|401)$/);
+    }
+  }
+
+  await operator.run(
+    "balsa certs d=10.0.0.66 --out other; cat certs/ca.crt >> other/nodes/d/ca.crt",
+  );
+  const serve = `${on} balsa serve --name d --peers a=10.0.0.1:9080,d=10.0.0.66:9080`;
+  for (const [flags, reason] of [
+    ["--insecure plain-peers", "it connected without TLS"],
+    ["--certs other/nodes/d", "signed by an untrusted CA"],
+  ]) {
+    const offset = operator.log("a").length;
+    operator.start("d", `${serve} ${flags}`);
+    await operator.logs("a", reason, offset);
+    await operator.logs("d", "waiting to become a member");
+    await operator.stop("d");
+  }
+  await operator.settled("https://10.0.0.1:8080", "abc");
+}
+
 procedure(
   "three machines survive a lost disk, a new address, two losses and a restore",
   async (operator) => {
@@ -94,9 +137,15 @@ procedure(
     await operator.run(prepare.command("balsa certs"));
     const secret = (name: string) => operator.read(`certs/${name}`).trim();
     operator.clientOptions = { ca: secret("ca.crt"), token: `admin:${secret("admin-password")}` };
-    const a = new Machine(operator, "a", "10.0.0.1");
-    const b = new Machine(operator, "b", "10.0.0.2");
-    const c = new Machine(operator, "c", "10.0.0.3");
+    const hosts = await createHosts(
+      operator,
+      [1, 2, 3, 9, 66].map((last) => `10.0.0.${last}`),
+    );
+    const machineAt = (name: string, host: string) =>
+      new Machine(operator, name, host, hosts[host]);
+    const a = machineAt("a", "10.0.0.1");
+    const b = machineAt("b", "10.0.0.2");
+    const c = machineAt("c", "10.0.0.3");
     const expectData = async ({ endpoint }: Machine) => {
       await operator.settled(endpoint, "abc");
       expect((await operator.client(endpoint).get("greeting"))?.value).toBe("hello");
@@ -116,13 +165,15 @@ procedure(
       expect((await operator.client(b.endpoint).get("legacy/greeting"))?.value).toBe("hello");
     }
 
+    await expectNoAccess(operator, hosts["10.0.0.66"]);
+
     await operator.stop("b");
     await b.install();
     await expectData(b);
 
     await operator.stop("c");
     await operator.run(REPLACE.command("balsa certs"));
-    const moved = new Machine(operator, "c", "10.0.0.9");
+    const moved = machineAt("c", "10.0.0.9");
     const withNewAddress = (settings: string) => settings.replace("c=10.0.0.3", "c=10.0.0.9");
     await moved.install(withNewAddress);
     await expectData(moved);

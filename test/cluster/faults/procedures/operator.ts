@@ -105,11 +105,13 @@ export class Operator {
     return printed;
   }
 
-  /** Starts a node in the background. `setup` runs first, in the same shell. */
-  start(name: string, command: string, setup = ""): void {
+  /** Starts a node in the background. `setup` runs first, in the same shell. Returns its PID. */
+  start(name: string, command: string, setup = ""): number {
     const log = openSync(this.path(`${name}.log`), "w");
-    this.#processes.set(name, this.#spawn(`${setup}\nexec ${command}`, log));
+    const child = this.#spawn(`${setup}\nexec ${command}`, log);
+    this.#processes.set(name, child);
     closeSync(log);
+    return child.pid;
   }
 
   /** Each letter of `names` is a node. */
