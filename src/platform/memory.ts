@@ -141,10 +141,12 @@ export function collectGarbageNear(limitBytes: number): void {
   check();
 }
 
-/** Processing data leaves several times its size as garbage. */
-const MINOR_COLLECTION_BYTES = 4 * 1024 * 1024;
-/** The growth of the resident memory that starts a full collection. */
-const FULL_COLLECTION_GROWTH = 1.15;
+/** A bulk command reads its resident memory after it has processed this much data. */
+const BULK_CHECK_BYTES = 2 * 1024 * 1024;
+/** Below this resident memory, a collection would cost more time than it is worth. */
+const BULK_COLLECT_FROM_BYTES = 192 * 1024 * 1024;
+/** The growth of the resident memory that starts a minor collection, and a full one. */
+const BULK_GROWTH = { minor: 1.03, full: 1.1 };
 
 /**
  * Returns a function to call with the size of each piece of data that a bulk command has processed.
@@ -153,14 +155,18 @@ const FULL_COLLECTION_GROWTH = 1.15;
  */
 export function createCollector(): (bytes: number) => void {
   let processedBytes = 0;
-  let baseBytes = readResidentBytes() ?? 0;
+  let afterMinorBytes = readResidentBytes() ?? 0;
+  let afterFullBytes = afterMinorBytes;
   return (bytes) => {
     processedBytes += bytes;
-    if (processedBytes < MINOR_COLLECTION_BYTES) return;
+    if (processedBytes < BULK_CHECK_BYTES) return;
     processedBytes = 0;
     const residentBytes = readResidentBytes() ?? 0;
-    const isFull = residentBytes > FULL_COLLECTION_GROWTH * baseBytes;
+    const dueBytes = Math.max(BULK_COLLECT_FROM_BYTES, BULK_GROWTH.minor * afterMinorBytes);
+    if (residentBytes < dueBytes) return;
+    const isFull = residentBytes > BULK_GROWTH.full * afterFullBytes;
     Bun.gc(isFull);
-    if (isFull) baseBytes = readResidentBytes() ?? 0;
+    afterMinorBytes = readResidentBytes() ?? 0;
+    if (isFull) afterFullBytes = afterMinorBytes;
   };
 }

@@ -30,6 +30,7 @@ describe("an export equals the imported records", () => {
       "UTF-16 without a BOM": utf16(CLEAN),
       "big-endian UTF-16": utf16(`\ufeff${CLEAN}`).swap16(),
       "an array": `[${RECORDS.join()}]`,
+      "a BOM inside a record": CLEAN.replaceAll(',"value"', ',\r\ufeff"value"'),
       "an array after a BOM": `\ufeff [${RECORDS.join(" , ")}]`,
       "records that start on the last line of another": RECORDS.join(" ").replaceAll(
         '"value"',

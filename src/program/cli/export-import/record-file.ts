@@ -4,6 +4,8 @@ import { readLines, toUtf8 } from "./lines";
 import { findObjects } from "./objects";
 import { type ImportRecord, parseRecord } from "./records";
 
+const CLOSING_BRACE = "}".charCodeAt(0);
+
 export class RecordFile {
   readonly #bytes: Buffer;
   readonly #starts: number[] = [];
@@ -31,10 +33,14 @@ export class RecordFile {
 
   /** Parses a record again, after the scan. */
   read(index: number): ImportRecord {
-    const [object] = findObjects(readLines(this.#source(index)));
-    if (object === undefined) throw new RangeError(`there is no record ${index}`);
-    this.#collect(object.text.length);
-    return parseRecord({ ...object, line: this.lineOf(index) });
+    const [start, end] = this.#rangeOf(index);
+    const source = this.#bytes.toString("utf8", start, end);
+    // The scan drops a byte order mark at the start of any line.
+    const text = source.includes("\ufeff")
+      ? Array.from(readLines(Buffer.from(source)), (line) => line.text).join("\n")
+      : source;
+    this.#collect(text.length);
+    return parseRecord({ line: this.lineOf(index), start, offset: 0, text });
   }
 
   lineOf(index: number): number {
@@ -43,10 +49,13 @@ export class RecordFile {
 
   /** The size of a record in the file, which exceeds that of its key and value. */
   bytesOf(index: number): number {
-    return this.#source(index).length;
+    const [start, end] = this.#rangeOf(index);
+    return end - start;
   }
 
-  #source(index: number): Buffer {
-    return this.#bytes.subarray(this.#starts[index], this.#starts[index + 1]);
+  /** A record ends with the last brace before the next one. */
+  #rangeOf(index: number): [start: number, end: number] {
+    const next = this.#starts[index + 1] ?? this.#bytes.length;
+    return [this.#starts[index] ?? next, this.#bytes.lastIndexOf(CLOSING_BRACE, next - 1) + 1];
   }
 }
