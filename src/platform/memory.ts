@@ -141,12 +141,12 @@ export function collectGarbageNear(limitBytes: number): void {
   check();
 }
 
-/** A bulk command reads its resident memory after it has processed this much data. */
-const BULK_CHECK_BYTES = 2 * 1024 * 1024;
+/** A bulk command collects garbage after it has processed this much data. */
+const BULK_STEP_BYTES = 4 * 1024 * 1024;
 /** Below this resident memory, a collection would cost more time than it is worth. */
-const BULK_COLLECT_FROM_BYTES = 192 * 1024 * 1024;
-/** The growth of the resident memory that starts a minor collection, and a full one. */
-const BULK_GROWTH = { minor: 1.03, full: 1.1 };
+const BULK_COLLECT_FROM_BYTES = 128 * 1024 * 1024;
+/** The growth of the resident memory between two full collections. */
+const BULK_FULL_GROWTH = 1.12;
 
 /**
  * Returns a function to call with the size of each piece of data that a bulk command has processed.
@@ -155,18 +155,15 @@ const BULK_GROWTH = { minor: 1.03, full: 1.1 };
  */
 export function createCollector(): (bytes: number) => void {
   let processedBytes = 0;
-  let afterMinorBytes = readResidentBytes() ?? 0;
-  let afterFullBytes = afterMinorBytes;
+  let afterFullBytes = 0;
   return (bytes) => {
     processedBytes += bytes;
-    if (processedBytes < BULK_CHECK_BYTES) return;
+    if (processedBytes < BULK_STEP_BYTES) return;
     processedBytes = 0;
     const residentBytes = readResidentBytes() ?? 0;
-    const dueBytes = Math.max(BULK_COLLECT_FROM_BYTES, BULK_GROWTH.minor * afterMinorBytes);
-    if (residentBytes < dueBytes) return;
-    const isFull = residentBytes > BULK_GROWTH.full * afterFullBytes;
+    if (residentBytes < BULK_COLLECT_FROM_BYTES) return;
+    const isFull = residentBytes > BULK_FULL_GROWTH * afterFullBytes;
     Bun.gc(isFull);
-    afterMinorBytes = readResidentBytes() ?? 0;
-    if (isFull) afterFullBytes = afterMinorBytes;
+    if (isFull) afterFullBytes = readResidentBytes() ?? 0;
   };
 }

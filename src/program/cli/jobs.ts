@@ -14,9 +14,13 @@ import {
   TIME_DIGITS,
 } from "../../client/queue/store";
 import { TXN_OPERATIONS_MAX } from "../../model/limits";
+import { createCollector } from "../../platform/memory";
 
 /** A job takes up to four operations: a nested transaction, its value, and two state keys. */
 export const BATCH_JOBS_MAX = TXN_OPERATIONS_MAX / 4;
+
+/** Roughly the garbage that parsing or planning one job leaves. */
+export const JOB_GARBAGE_BYTES = 4096;
 
 /** `key` is null if it is binary, and `value` is absent if it was not read. */
 interface KeyItem {
@@ -51,7 +55,9 @@ export function findStates<Item extends KeyItem>(
   hasKey: (key: string) => boolean,
 ): JobStates<Item> {
   const states = new Map<string, JobState<Item>>();
+  const collect = createCollector();
   for (const item of items) {
+    collect(JOB_GARBAGE_BYTES);
     const state = asStates(item).find(({ valueKey }) => hasKey(valueKey));
     if (state === undefined) continue;
     const other = states.get(state.valueKey);

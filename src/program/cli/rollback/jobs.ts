@@ -1,6 +1,13 @@
 /** Decides what a rollback does with the jobs of queues, whose keys it writes together. */
 import { mayBeInQueue } from "../../../client/queue/store";
-import { findStates, mayBeState, type RestoredState, restoreStates } from "../jobs";
+import { createCollector } from "../../../platform/memory";
+import {
+  findStates,
+  JOB_GARBAGE_BYTES,
+  mayBeState,
+  type RestoredState,
+  restoreStates,
+} from "../jobs";
 import {
   type Difference,
   isEquivalent,
@@ -56,6 +63,7 @@ export interface JobPlan {
 
 export class JobPlanner {
   readonly #keys = new Map<string, QueueKey>();
+  readonly #collect = createCollector();
   /** The keys that have the form of a state, at each revision. */
   readonly #states: Record<"to" | "from" | "current", StateItem[]> = {
     to: [],
@@ -66,6 +74,7 @@ export class JobPlanner {
   /** Ignores a key that cannot belong to a job. */
   add({ current, from, isWrittenSince, key, key_encoding, to }: Versions): void {
     if (key_encoding !== undefined || !mayBeInQueue(key) || isLeased(to) || isLeased(from)) return;
+    this.#collect(JOB_GARBAGE_BYTES);
     const asState = (version: Version | undefined): StateItem | null =>
       version && mayBeState(version.item) ? { key, value: version.item.value } : null;
     const isUnchanged = isEquivalent(to, from);
@@ -92,6 +101,7 @@ export class JobPlanner {
     const jobs: Difference[][] = [];
     const changedKeys = new Set<string>();
     for (const job of this.#findJobs(nowMs)) {
+      this.#collect(JOB_GARBAGE_BYTES);
       for (const key of [...job.wanted.keys(), ...job.leftovers]) {
         if (!this.#get(key).isUnchanged) changedKeys.add(key);
       }
