@@ -70,6 +70,7 @@ export function playLostRelease(seed: string): void {
       const node = random.pick(side);
       sim.losePower(node);
       sim.boot(node);
+      sim.run(2000);
       fork.write(side, `restarted ${elapsedMs()}`);
     }
     const on = random.pick(side);
