@@ -164,6 +164,9 @@ test.skipIf(!canIsolate).each(["", "production", "test", "staging"])(
     const cwd = mkdtempSync(join(root, "data/env-"));
     const modes = ["", ".development", ".production", ".test", ".staging"];
     for (const [index, suffix] of modes.flatMap((mode) => [mode, `${mode}.local`]).entries()) {
+      // A setting in a file that this mode skips is an error.
+      const isSkipped = NODE_ENV === "test" ? suffix === ".local" : suffix.startsWith(".staging");
+      if (isSkipped) continue;
       // The warnings about unknown settings name the loaded files, and the error quotes the value.
       const lines = [`BALSA_F${index}=1`, `OWN=f${index}`, "BALSA_LOG_LEVEL=$OWN-$GIVEN-\\$x"];
       writeFileSync(join(cwd, `.env${suffix}`), lines.join("\r\n"));
