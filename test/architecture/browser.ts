@@ -28,6 +28,7 @@ const FOLDERS: Readonly<Record<string, readonly string[]>> = {
 };
 /** The client, and the functions over it that the page shares with the command line. */
 const CLIENT = new Set([
+  "src/client/http/credential-rule",
   "src/client/index",
   "src/client/overview/find-queues",
   "src/client/overview/log-entries",
