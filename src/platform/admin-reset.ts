@@ -3,7 +3,16 @@
  * node's next start. Whoever can write there already has all data, so it needs no account. The
  * file holds the hash of the new password.
  */
-import { chmodSync, existsSync, readFileSync, renameSync, writeFileSync } from "node:fs";
+import {
+  closeSync,
+  existsSync,
+  fchmodSync,
+  fsyncSync,
+  openSync,
+  readFileSync,
+  renameSync,
+  writeFileSync,
+} from "node:fs";
 import { join } from "node:path";
 import { IDENTITY_FILE } from "../store/directory/identity";
 import type { FileSystem } from "../store/ports";
@@ -18,10 +27,18 @@ export async function requestAdminReset(dataDirectory: string, password: string)
   }
   const path = join(dataDirectory, RESET_FILE);
   const hash = await createCryptography().hashPassword(password);
-  writeFileSync(`${path}.tmp`, hash, { flush: true });
-  // The node must be able to read a file that root has written. Its directory keeps others out.
-  chmodSync(`${path}.tmp`, 0o644);
-  renameSync(`${path}.tmp`, path);
+  // Root must not follow a link that the node's user has put here, so the file is always new.
+  const temporary = `${path}.${crypto.randomUUID()}`;
+  const file = openSync(temporary, "wx");
+  try {
+    // The node must be able to read a file that root has written. Its directory keeps others out.
+    fchmodSync(file, 0o644);
+    writeFileSync(file, hash);
+    fsyncSync(file);
+  } finally {
+    closeSync(file);
+  }
+  renameSync(temporary, path);
 }
 
 export const hasAdminReset = (files: FileSystem): boolean => files.exists(RESET_FILE);

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { redactPem } from "../../base/certificates";
 import { NODE_FOLDER } from "../../base/node-folder";
 import { readWaivers } from "./exposure-config";
-import { badFlag, type Environment, type Flag, flag } from "./flags";
+import { badFlag, type Flag, flag } from "./flags";
 
 /** It has no variable: after a rollback, 0.13.0 would ignore one, and start without TLS. */
 export const CERTS_FLAG: Flag = {
@@ -18,8 +18,7 @@ export const CERTS_FLAG: Flag = {
 };
 
 /** Adds the flags that `--certs` stands for, unless they are set. Throws `bad_flag`. */
-export function addCertsFolder(given: Map<string, string>, environment: Environment): void {
-  if (environment.BALSA_CERTS) throw badFlag("BALSA_CERTS is not a setting: use the flag --certs");
+export function addCertsFolder(given: Map<string, string>): void {
   const folder = given.get(CERTS_FLAG.name);
   if (folder === undefined) return;
   const { ca, cert, key, password } = NODE_FOLDER;

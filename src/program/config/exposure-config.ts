@@ -43,6 +43,7 @@ export interface ExposureConfig extends TlsConfig {
   readonly founders: readonly Member[] | null;
   readonly initialAccounts: readonly InitialAccount[];
   readonly disablesAccounts: boolean;
+  readonly hasCertsFolder: boolean;
   readonly waivers: readonly Waiver[];
 }
 
@@ -80,12 +81,21 @@ export function admitsAnyone({ acceptsPlain, api, apiCertificate, etcd }: Exposu
 }
 
 /**
- * Whether the node runs only while authentication is on. A password file asks for that on loopback
- * too, where a proxy can expose the port.
+ * Whether the node runs only while authentication is on. `--certs` and a password file ask for that
+ * on loopback too, where a proxy can expose the port.
  */
 export const needsAccounts = (config: ExposureConfig): boolean =>
   !config.waivers.includes("no-accounts") &&
-  (config.initialAccounts.length > 0 || admitsAnyone(config));
+  (config.hasCertsFolder || config.initialAccounts.length > 0 || admitsAnyone(config));
+
+/**
+ * The token with which a node that has no data joins its cluster. The administrator's password
+ * stands in for `BALSA_TOKEN` only if no other machine can read it on the way.
+ */
+export function readJoinToken(config: ExposureConfig): string | undefined {
+  const [admin] = findPlainPorts(config).has("plain-peers") ? [] : config.initialAccounts;
+  return process.env.BALSA_TOKEN || (admin && `${admin.name}:${admin.password}`);
+}
 
 /** Throws `bad_flag`, with everything that the flags lack. */
 export function assertProtected(config: ExposureConfig, peerPorts?: Ports): void {

@@ -5,9 +5,9 @@ import { Value } from "@sinclair/typebox/value";
 import type { Logger } from "../../actors/runtime/logger";
 import { MemberAnswer, MembersAnswer, type Problem } from "../../api/rest/schemas";
 import type { JoinInfo } from "../../assembly/node-setup";
-import { isLoopback, parseAddress } from "../../base/addresses";
 import type { Credentials } from "../../base/certificates";
 import { authorizationHeader } from "../../client/http/authorization";
+import { needsTls } from "../../client/http/credential-rule";
 import { StartupError } from "../../model/errors";
 import {
   type Address,
@@ -133,8 +133,7 @@ export async function fetchMembers(
   address: string,
   { credentials = null, electionTimeoutMs = 0, token }: FetchMembersOptions = {},
 ): Promise<MembersView> {
-  const isLocal = isLoopback(parseAddress(address)?.host ?? "");
-  const scheme = credentials !== null || (token && !isLocal) ? "https" : "http";
+  const scheme = credentials !== null || (token && needsTls(address)) ? "https" : "http";
   const origin = address.includes("://") ? address : `${scheme}://${address}`;
   const { ca, ...own }: Partial<Credentials> = credentials ?? {};
   const response = await fetchOutside(new URL(`${origin}/v1/cluster/members`), {

@@ -10,7 +10,7 @@ import type { DataDirectory } from "../../platform/files";
 import type { NodeCertificates } from "../../platform/net/certificate-files";
 import { IDENTITY_FILE } from "../../store/directory/identity";
 import type { Config } from "../config/config";
-import { readJoinToken } from "../config/initial-accounts";
+import { readJoinToken } from "../config/exposure-config";
 import { createLister } from "../founding/earlier-cluster";
 import { awaitSafeFounding } from "../founding/empty-founder";
 import { createFounderJoinInfo } from "../founding/founding";
@@ -33,7 +33,7 @@ export async function resolveJoinInfo(
   directory: DataDirectory,
   { certificates, logger, probes }: JoinDependencies,
 ): Promise<JoinInfo | null> {
-  const { acceptsPlain, clusterToken, founders, join: addresses, nodeId } = config;
+  const { clusterToken, founders, join: addresses, nodeId } = config;
   const { electionTimeoutMs } = config.timing;
   const isFirstStart = !directory.exists(IDENTITY_FILE);
   if (founders !== null) {
@@ -44,8 +44,8 @@ export async function resolveJoinInfo(
   if (addresses === null || !isFirstStart) return null;
   const pause = (delayMs: number) => Bun.sleep(delayMs);
   const { credentials = null } = certificates.peer ?? certificates.api ?? {};
-  const token = readJoinToken(config.initialAccounts);
-  const requestOptions = { acceptsPlain, credentials, token };
+  const token = readJoinToken(config);
+  const requestOptions = { credentials, token };
   const queryMembers = (address: Address) =>
     fetchMembers(address, { ...requestOptions, electionTimeoutMs });
   return awaitMembership({

@@ -6,6 +6,7 @@ import { readInvocation } from "../../../src/program/config/config";
 import {
   assertProtected,
   needsAccounts,
+  readJoinToken,
   withProtectedPort,
 } from "../../../src/program/config/exposure-config";
 
@@ -59,6 +60,13 @@ test("refuses a peer address that only the data directory has", () => {
   expect(() => network.listen("10.0.0.2:9080")).toThrow("to plain-peers");
 });
 
+test("the administrator's password is a token for joining, except on a plain network", () => {
+  const tokenOf = (line: string) => readJoinToken(read(`${line} ${PASSWORD}`));
+  expect(tokenOf(LOCAL)).toStartWith("admin:");
+  expect(tokenOf(`${REMOTE} ${TLS} --peer-tls-ca ca`)).toStartWith("admin:");
+  expect(tokenOf(`${REMOTE} --insecure plain-peers`)).toBeUndefined();
+});
+
 test("--join keeps a scheme", () => {
   const { join } = read("--id 4 --join http://a:8080/,https://b:8080,c:8080");
   expect(join).toEqual(["http://a:8080", "https://b:8080", "c:8080"]);
@@ -97,11 +105,15 @@ describe("--certs", () => {
     expect(() => read(`${REMOTE} --certs ${folder} --tls-cert c`)).toThrow("--tls-key is missing");
   });
 
+  test("needs authentication even if it has no password", () => {
+    expect(needsAccounts(read(`${LOCAL} --certs ${folderWith("node.crt")}`))).toBe(true);
+  });
+
   test("refuses the folder of the CA", () => {
     expect(() => read(`${REMOTE} --certs ${folderWith("ca.crt")}`)).toThrow("certs/nodes/a");
   });
 
   test("has no variable, which a rollback would ignore", () => {
-    expect(() => read(LOCAL, { BALSA_CERTS: "certs" })).toThrow("use the flag --certs");
+    expect(() => read(LOCAL, { BALSA_CERTS: "certs" })).toThrow("no setting BALSA_CERTS");
   });
 });
