@@ -57,6 +57,7 @@ test("another address needs protection, and a lost password is reset once", asyn
   {
     await using balsa = await startAs("second");
     expect((await fetch(`${balsa.url}/get/a`)).status).toBe(401);
+    await requestAdminReset(data, "forgotten");
     await balsa.client.accounts.setPassword("admin", "third");
   }
   await using balsa = await startAs("third");

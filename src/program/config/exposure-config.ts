@@ -1,6 +1,6 @@
 /**
- * A port beyond loopback needs TLS, and its clients need accounts. Each value of `--insecure` waives
- * one of these checks.
+ * A port beyond loopback needs TLS, and its clients need accounts. Each value of `--insecure`
+ * waives one of these checks.
  *
  * The flags show whether a port has TLS, so that is checked before anything else. Only the cluster
  * knows whether authentication is on; see `node/startup-accounts.ts`.

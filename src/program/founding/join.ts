@@ -126,8 +126,8 @@ export interface FetchMembersOptions {
 }
 
 /**
- * Fetches the member list from `host:port`, which may have a scheme. Throws an error with a one-line
- * message.
+ * Fetches the member list from `host:port`, which may have a scheme. Throws an error with a
+ * one-line message.
  */
 export async function fetchMembers(
   address: string,

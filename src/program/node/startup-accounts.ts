@@ -91,6 +91,16 @@ export async function resetAdministrator(
   return isDone();
 }
 
+/** Calls back whenever `admin` gets a new password, and with it a new ID. */
+export function onAdministratorChanged(node: NodeHandle, onChanged: () => void): void {
+  let id = node.access.named(ADMIN)?.id;
+  node.onAccessChanged(() => {
+    const before = id;
+    id = node.access.named(ADMIN)?.id;
+    if (id !== undefined && id !== before) onChanged();
+  });
+}
+
 /**
  * Throws `error` if authentication is off. If a node that needs no accounts turns it off later,
  * passes `error` to `onTurnedOff` before this node serves another request.

@@ -16,7 +16,8 @@ export async function createHosts(operator: Operator, addresses: readonly string
     const on = `nsenter --target ${pid} --net`;
     await operator.run(`ip link add host${at} type veth peer name eth0 netns ${pid}
       ip link set host${at} master hosts up
-      ${on} sh -ec 'ip link set lo up; ip address add ${address}/24 dev eth0; ip link set eth0 up'`);
+      ${on} ip address add ${address}/24 dev eth0
+      ${on} sh -ec 'ip link set lo up; ip link set eth0 up'`);
     prefixes[address] = on;
   }
   return prefixes;

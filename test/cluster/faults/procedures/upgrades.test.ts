@@ -47,7 +47,8 @@ describe.skipIf(!hasVersion(RELEASE))("from the last release and back", () => {
     const start: Start = (name, program) =>
       operator.start(
         name,
-        `${serve(name, program)} --tls-cert certs/node-${name}.crt --tls-key certs/node-${name}.key \
+        `${serve(name, program)} \
+          --tls-cert certs/node-${name}.crt --tls-key certs/node-${name}.key \
           --peer-tls-ca certs/ca.crt --admin-password-file certs/admin-password`,
       );
     await using application = await found(operator, start, released.program);
@@ -86,7 +87,8 @@ describe.skipIf(!hasVersion(RELEASE))("from the last release and back", () => {
     const start: Start = (name, program) => {
       const { environment, hostname } = services[name];
       const variables = Object.entries(environment).map((pair) => pair.join("="));
-      const container = `mount --bind hosts /etc/hosts; hostname ${hostname}; exec ${program} serve`;
+      const container = `mount --bind hosts /etc/hosts; hostname ${hostname}
+        exec ${program} serve`;
       const command = `${hosts[addressOf(name)]} unshare --mount --uts sh -ec '${container}'`;
       operator.start(name, command, `export ${image} ${variables.join(" ")}`);
     };
