@@ -4,7 +4,7 @@ import { TXN_BYTES_MAX } from "../../model/limits";
 import type { Context } from "./context";
 
 /** Leaves space for the keys, and for JSON escapes within the limit of a request body. */
-const BATCH_BYTES_MAX = TXN_BYTES_MAX / 2;
+export const BATCH_BYTES_MAX = TXN_BYTES_MAX / 2;
 
 /** Yields groups of at most `countMax` items that each fit into one transaction. */
 export function* inTransactions<Item>(

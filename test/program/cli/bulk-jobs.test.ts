@@ -129,7 +129,7 @@ describe("the values of jobs are not held", () => {
     planner.add({ key: state.item.key, to: state });
     const [differences] = planner.plan(0).jobs;
     expect(differences.map(({ wanted }) => wanted.value)).toEqual([
-      new KeptValue(value),
+      new KeptValue(value.length),
       { attempts: 0 },
     ]);
   });

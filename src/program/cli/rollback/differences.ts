@@ -18,12 +18,11 @@ export type SkipReason = "leased" | "expired" | "extended" | "conflict";
 
 /** Stands for a value that the key still has. It is read again when the key is written. */
 export class KeptValue {
-  readonly bytes: number;
-
-  constructor(value: StoredValue) {
-    this.bytes = Buffer.byteLength(rawValue(value));
-  }
+  constructor(readonly bytes: number) {}
 }
+
+export const valueBytes = (value: StoredValue | KeptValue): number =>
+  value instanceof KeptValue ? value.bytes : Buffer.byteLength(rawValue(value));
 
 export interface Wanted {
   readonly value: StoredValue | KeptValue;

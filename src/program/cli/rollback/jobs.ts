@@ -13,6 +13,7 @@ import {
   isEquivalent,
   isLeased,
   KeptValue,
+  valueBytes,
   type Wanted,
   wantedOf,
 } from "./differences";
@@ -74,7 +75,8 @@ export class JobPlanner {
   /** Ignores a key that cannot belong to a job. */
   add({ current, from, isWrittenSince, key, key_encoding, to }: Versions): void {
     if (key_encoding !== undefined || !mayBeInQueue(key) || isLeased(to) || isLeased(from)) return;
-    this.#collect(JOB_GARBAGE_BYTES);
+    const bytes = valueBytes((to ?? from ?? current)?.item.value ?? "");
+    this.#collect(JOB_GARBAGE_BYTES + bytes);
     const asState = (version: Version | undefined): StateItem | null =>
       version && mayBeState(version.item) ? { key, value: version.item.value } : null;
     const isUnchanged = isEquivalent(to, from);
@@ -86,9 +88,7 @@ export class JobPlanner {
     if (currentState) this.#states.current.push(currentState);
     const isKept = to !== undefined && isUnchanged && oldState === null;
     this.#keys.set(key, {
-      old: isKept
-        ? { value: new KeptValue(to.item.value), expiresAtMs: to.expiresAtMs }
-        : wantedOf(to),
+      old: isKept ? { value: new KeptValue(bytes), expiresAtMs: to.expiresAtMs } : wantedOf(to),
       modRevision: current?.item.mod_revision ?? 0,
       existsAtFrom: from !== undefined,
       isUnchanged,

@@ -1,10 +1,8 @@
 /** Lists the keys of a prefix at the revisions that a rollback compares. */
-import type { KeyValue, ListPage } from "../../../client/index";
+import type { KeyValue } from "../../../client/index";
 import { keyId } from "../../../client/keys/state-watch";
-import { LIST_BYTES_MAX, LIST_ITEMS_MAX } from "../../../model/limits";
-import { createCollector } from "../../../platform/memory";
+import { LIST_ITEMS_MAX } from "../../../model/limits";
 import { type Context, createOutageReporter } from "../context";
-import { rawValue } from "../values";
 
 /** The writes to undo are those after `toRevision`, up to `fromRevision`. */
 export interface Span {
@@ -35,8 +33,7 @@ export interface Versions {
 /** Yields the keys that exist at any of the revisions, in key order. */
 export async function* listVersions(context: Context, span: Span): AsyncGenerator<Versions> {
   const written = await findLaterWrites(context, span);
-  const collect = createCollector();
-  const listAt = (revision: number) => new Listing(context, span.prefix, revision, collect);
+  const listAt = (revision: number) => new Listing(context, span.prefix, revision);
   const to = listAt(span.toRevision);
   const from = listAt(span.fromRevision);
   const current = written.size === 0 ? null : listAt(span.currentRevision);
@@ -89,7 +86,6 @@ class Listing {
     private readonly context: Context,
     private readonly prefix: string,
     private readonly revision: number,
-    private readonly collect: (bytes: number) => void,
   ) {}
 
   get head(): Version | undefined {
@@ -116,7 +112,6 @@ class Listing {
     while (this.needsPage) {
       const page = await client.page({ ...range, cursor: this.#cursor ?? undefined });
       const nowMs = wallMs();
-      this.collect(estimateBytes(page));
       this.#cursor = page.next_cursor;
       this.#unread = page.items.toReversed().map((item) => ({
         item,
@@ -125,10 +120,4 @@ class Listing {
       }));
     }
   }
-}
-
-/** Samples the first value, because measuring all of them would serialize each again. */
-function estimateBytes({ items, next_cursor }: ListPage): number {
-  if (items.length < LIST_ITEMS_MAX && next_cursor !== null) return LIST_BYTES_MAX;
-  return items.length * rawValue(items[0]?.value ?? "").length;
 }

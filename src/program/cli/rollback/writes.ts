@@ -2,11 +2,10 @@
 import type { Operation, StoredValue } from "../../../client/index";
 import { TXN_OPERATIONS_MAX } from "../../../model/limits";
 import { createCollector } from "../../../platform/memory";
-import { inTransactions, writeEach } from "../batches";
+import { BATCH_BYTES_MAX, inTransactions, writeEach } from "../batches";
 import type { Context } from "../context";
 import { BATCH_JOBS_MAX } from "../jobs";
-import { rawValue } from "../values";
-import { type Difference, KeptValue } from "./differences";
+import { type Difference, KeptValue, valueBytes } from "./differences";
 import type { Plan } from "./plan";
 
 /** The differences that are written together: a plain key, or the keys of a job. */
@@ -19,23 +18,20 @@ const BATCH_KEYS_MAX = TXN_OPERATIONS_MAX / 2;
 /** Yields the contents of each transaction. Jobs come last, so that they run on restored data. */
 export function* inBatches({ jobs, keys }: Plan): Generator<readonly Group[]> {
   const isWritten = (group: Group) => group.every(({ skipped }) => skipped === null);
+  yield* inTransactions(keys.map((key) => [key]).filter(isWritten), BATCH_KEYS_MAX, bytesOf);
   const collect = createCollector();
-  const measure = (group: Group) => {
-    const bytes = group.reduce((sum, difference) => sum + bytesOf(difference), 0);
-    collect(bytes);
-    return bytes;
-  };
-  yield* inTransactions(keys.map((key) => [key]).filter(isWritten), BATCH_KEYS_MAX, measure);
-  yield* inTransactions(jobs.filter(isWritten), BATCH_JOBS_MAX, measure);
+  for (const batch of inTransactions(jobs.filter(isWritten), BATCH_JOBS_MAX, bytesOf)) {
+    collect(BATCH_BYTES_MAX);
+    yield batch;
+  }
 }
 
-function bytesOf({ key, wanted }: Difference): number {
-  // The condition repeats the key.
-  const keyBytes = 2 * Buffer.byteLength(key);
-  if (wanted === null) return keyBytes;
-  const { value } = wanted;
-  return keyBytes + (value instanceof KeptValue ? value.bytes : Buffer.byteLength(rawValue(value)));
-}
+/** The condition repeats the key. */
+const bytesOf = (group: Group): number =>
+  group.reduce(
+    (sum, { key, wanted }) => sum + 2 * Buffer.byteLength(key) + valueBytes(wanted?.value ?? ""),
+    0,
+  );
 
 /**
  * Writes each group only if its keys are still as the plan saw them, so no concurrent write is
