@@ -118,7 +118,7 @@ export class Reserve {
     }
   }
 
-  /** Makes space for the next `restore`, on a file system that reports a full disk only in syncs. */
+  /** Frees space for the next `restore` if the file system reports a full disk only in syncs. */
   #freeKeptOrFail(): void {
     try {
       this.freeKept();
