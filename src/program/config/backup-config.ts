@@ -33,9 +33,8 @@ export const BACKUP_FLAGS: readonly Flag[] = [
   ),
   flag(
     "backup-keep",
-    KEEP_DEFAULT,
-    "how many scheduled backups are kept",
-    `Without this flag, the first backup of each of ${KEEP_DAYS_DEFAULT} days is kept too.`,
+    `${KEEP_DEFAULT}, and one from each of ${KEEP_DAYS_DEFAULT} days`,
+    "keep only this many scheduled backups",
   ),
 ];
 

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { initialConfiguration } from "../../../src/model/types";
 import { DataDirectory } from "../../../src/platform/files";
 import { readInvocation, withSingleNode } from "../../../src/program/config/config";
-import { checkUnusedData } from "../../../src/program/founding/unused-data";
+import { checkGrownSingleNode, checkUnusedData } from "../../../src/program/founding/unused-data";
 import { writeIdentity } from "../../../src/store/directory/identity";
 
 const original = process.cwd();
@@ -61,4 +61,27 @@ test("a cluster's directory, and one that was moved away, stop no single node", 
   addNode("data/a", ["a", "b", "c"]);
   addNode("data/single.old", [undefined]);
   expect(() => firstStart("")).not.toThrow();
+});
+
+test("the parent of a node's directory is not mistaken for it", () => {
+  addNode("data/single", [undefined]);
+  expect(() => firstStart("--data data")).toThrow("data is empty, but data/single has the data");
+});
+
+test("a backup beside the default directory needs --restore", () => {
+  firstStart("");
+  writeFileSync("data/copy.backup", "");
+  expect(() => firstStart("")).toThrow("--restore data/copy.backup,");
+  firstStart("--data data/other");
+});
+
+test("a single node that is given peers does not found an empty cluster with them", () => {
+  const start = (...flags: string[]) =>
+    checkGrownSingleNode(readInvocation(["--name=a", "--peers=a=h:1,b=h:2", ...flags], {}).config);
+  start();
+  addNode("data/single", [undefined]);
+  expect(start).toThrow("data/a is empty, but data/single has the data");
+  start("--data=data/single");
+  addNode("data/a", ["a", "b"]);
+  start();
 });
