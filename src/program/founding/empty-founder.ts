@@ -6,12 +6,18 @@
 import type { Logger } from "../../actors/runtime/logger";
 import type { Listing } from "../../machines/enrollment/survey";
 import { describeLatest } from "../../machines/enrollment/wait-reasons";
+import { hasBindings } from "../../machines/raft/context";
 import type { InquiryReply } from "../../model/enrollment";
-import type { ClusterId } from "../../model/types";
+import { type ClusterId, type Member, membersOf, type NodeId } from "../../model/types";
 
 const POLL_INTERVAL_MS = 1000;
 
+const DISK_IS_RECORDED =
+  "this node has no data, but its cluster has recorded a disk for it: mount its volume, or " +
+  "remove the node and add a new one under a new id";
+
 export interface EmptyFounder {
+  readonly nodeId: NodeId;
   /** The ID of the cluster that it would found without a restore. */
   readonly clusterId: ClusterId;
   readonly restoreFile: string | null;
@@ -29,10 +35,14 @@ export interface EmptyFounder {
 export async function awaitSafeFounding(founder: EmptyFounder): Promise<void> {
   let loggedReason: string | null = null;
   while (!founder.hasData()) {
-    const reason = findObjection(founder, await founder.listBackups());
-    if (reason === null) return;
+    const objection = findObjection(founder, await founder.listBackups());
+    if (objection === null) return;
     const replies = await founder.queryOtherFounders();
-    if (replies.some((reply) => runsItsCluster(founder, reply))) return;
+    const records = replies.flatMap((reply) => findOwnRecord(founder, reply) ?? []);
+    const hadDisk = records.some(({ diskId }) => diskId !== null);
+    // It is only late, and will get the data from its peers.
+    if (records.length > 0 && !hadDisk) return;
+    const reason = hadDisk ? DISK_IS_RECORDED : objection;
     if (reason !== loggedReason) founder.logger("warn", `waiting to found a cluster: ${reason}`);
     loggedReason = reason;
     await founder.onWaiting(reason);
@@ -40,7 +50,8 @@ export async function awaitSafeFounding(founder: EmptyFounder): Promise<void> {
   }
 }
 
-function findObjection(founder: EmptyFounder, listing: Listing | null): string | null {
+/** Returns why the backups keep this founder from starting, or null. */
+export function findObjection(founder: EmptyFounder, listing: Listing | null): string | null {
   if (listing === null || founder.mustRestore) return null;
   if (listing.kind === "unlistable") {
     return (
@@ -54,17 +65,19 @@ function findObjection(founder: EmptyFounder, listing: Listing | null): string |
       ? "start empty with another --backup-to"
       : `restore ${founder.restoreFile} on purpose with \`balsa restore\``;
   return (
-    `this node has no data, but ${describeLatest(listing)}: mount its volume, start a founder ` +
-    `that has the data, restore that backup with --restore ${listing.location}, or ${otherwise}`
+    `this node has no data, but ${describeLatest(listing)}: mount its volume, ` +
+    `restore that backup with --restore ${listing.location}, or ${otherwise}`
   );
 }
 
 /**
- * Whether this founder is only late, and will get the data from that peer. An empty peer or another
- * cluster shows nothing: the empty founders could still form a majority. The ID of a restored
- * cluster depends on the backup, which is not open yet.
+ * Returns this founder as a peer in its cluster has recorded it. A configuration counts only if it
+ * has bindings: the founders without a disk are then a minority, which cannot elect a leader. A
+ * restarted peer may report one from before the first binding. The ID of a restored cluster depends
+ * on the backup, which is not open yet.
  */
-function runsItsCluster(founder: EmptyFounder, reply: InquiryReply | null): boolean {
-  if (reply?.kind !== "member" || reply.hasData === false) return false;
-  return founder.restoreFile !== null || reply.clusterId === founder.clusterId;
+function findOwnRecord(founder: EmptyFounder, reply: InquiryReply | null): Member | null {
+  if (reply?.kind !== "member" || !hasBindings(reply.committed)) return null;
+  if (founder.restoreFile === null && reply.clusterId !== founder.clusterId) return null;
+  return membersOf(reply.committed).find(({ id }) => id === founder.nodeId) ?? null;
 }

@@ -73,6 +73,7 @@ function awaitFounding(
   const query = (other: Member) => tcpProbe(peerCertificate)(peerOf(self), peerOf(other));
   const evidence = { abandonedClusters: [], backups, mustRestore, restoreFile };
   return awaitSafeFounding({
+    nodeId: self.id,
     clusterId: deriveClusterId(clusterToken, founders),
     mustRestore,
     restoreFile,

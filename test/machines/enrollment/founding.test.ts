@@ -6,6 +6,7 @@ import { replyToInquiry } from "../../../src/machines/enrollment/replies";
 import { describeWait, WAIT_REASONS } from "../../../src/machines/enrollment/wait-reasons";
 import { describeLostMajority } from "../../../src/machines/lost-majority";
 import { nextGeneration } from "../../../src/model/lineage";
+import { findObjection } from "../../../src/program/founding/empty-founder";
 import { readPage } from "../../support/markdown";
 
 const [OWN, OTHER] = ["1".repeat(32), "2".repeat(32)];
@@ -163,6 +164,8 @@ test("the table has every reason to wait, and the manual quotes each one's messa
     .flatMap(applicantsOf)
     .map((applicant) => describeWait(decide(applicant).reason, applicant));
   messages.push(describeLostMajority({ lost: ["b", "c"], survivors: ["a"] }));
+  const backups = { kind: "found", cluster: "old", takenAt: "noon", restores: "other" };
+  messages.push(findObjection({ restoreFile: null, mustRestore: false }, backups));
   expect(messages.filter((text) => !QUOTES.some((quote) => text.includes(quote)))).toEqual([]);
   expect(QUOTES.filter((quote) => !messages.some((text) => text.includes(quote)))).toEqual([]);
 });

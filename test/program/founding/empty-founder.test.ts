@@ -5,7 +5,13 @@ import { recordingLogger } from "../../support/recording-logger";
 
 const FOUND = { kind: "found", cluster: "old", takenAt: "noon", location: "/b", restores: "other" };
 const UNLISTABLE = { kind: "unlistable", reason: "no response" };
-const member = (fields = {}) => ({ kind: "member", clusterId: "own", hasData: true, ...fields });
+/** A peer that has recorded these disks for nodes 1 to 3. The founder is node 3. */
+const member = ({ clusterId = "own", disks = ["a", "b", null] } = {}) => ({
+  kind: "member",
+  clusterId,
+  committed: { voters: disks.map((diskId, at) => ({ id: at + 1, diskId })), learners: [] },
+});
+const WITH_ITS_DISK = member({ disks: ["a", "b", "c"] });
 const ROUNDS = 3;
 
 /** Applies `change` after some rounds of waiting. Returns what the founder has reported. */
@@ -14,7 +20,7 @@ async function found(start: object, change: object = { isMounted: true }) {
   const { logger, take } = recordingLogger();
   const reasons: string[] = [];
   await awaitSafeFounding({
-    ...{ clusterId: "own", restoreFile: null, mustRestore: false, logger, ...start },
+    ...{ nodeId: 3, clusterId: "own", restoreFile: null, mustRestore: false, logger, ...start },
     hasData: () => world.isMounted,
     listBackups: async () => world.listing,
     queryOtherFounders: async () => world.replies,
@@ -42,7 +48,10 @@ test.each([
   ["backups exist", {}, "backup of cluster old from noon: mount its volume"],
   ["the location cannot be listed", { listing: UNLISTABLE }, "(no response)"],
   ["--restore is outdated", { restoreFile: "older" }, "older on purpose with `balsa restore`"],
-  ["a running peer is empty too", { replies: [member({ hasData: false })] }, "--restore /b"],
+  ["a peer knows no disks", { replies: [member({ disks: [null, null, null] })] }, "--restore /b"],
+  ["a peer has recorded its disk", { replies: [WITH_ITS_DISK] }, "has recorded a disk for it"],
+  ["only a lagging peer has not", { replies: [member(), WITH_ITS_DISK] }, "has recorded a disk"],
+  ["it was removed", { replies: [member({ disks: ["a", "b"] })] }, "--restore /b"],
   ["a peer is in another cluster", { replies: [member({ clusterId: "new" })] }, "--restore /b"],
 ])("a founder waits for its volume if %s, and logs that once", async (_, start, words) => {
   const { logged, reasons } = await found(start);
@@ -52,7 +61,7 @@ test.each([
 
 test.each([
   ["the location turns out to be empty", { listing: null }],
-  ["a founder with data starts", { replies: [member()] }],
+  ["a peer shows that it is only late", { replies: [member()] }],
 ])("the wait ends when %s", async (_, change) => {
   expect((await found({ listing: UNLISTABLE }, change)).reasons).toHaveLength(ROUNDS);
 });
