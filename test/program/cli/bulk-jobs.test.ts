@@ -44,14 +44,38 @@ describe("after an interrupted import", () => {
   }
 
   test.each([
-    ["the same input", INPUT, 40],
-    ["an edited input", line("plain", 1) + INPUT.replaceAll('"value"}', '"edited"}'), 40],
-    ["a later export of the source", INPUT.replace(job("mail", 0), ""), 39],
-  ])("%s skips the completed jobs", async (_, input, skipped) => {
+    ["the same input", INPUT, 40, 0],
+    ["an edited input", line("plain", 1) + INPUT.replaceAll('"value"}', '"edited"}'), 40, 0],
+    ["a later export of the source", INPUT.replace(job("mail", 0), ""), 39, 1],
+  ])("%s skips the completed jobs", async (_, input, skipped, markersLeft) => {
     const { cli, complete, run } = await interrupted();
     await complete();
-    expect(JSON.parse((await run(["import", "--json"], input)).out).skipped_jobs).toBe(skipped);
-    expect([keysOf(cli, "mail/"), keysOf(cli, "other/").length]).toEqual([[], 2]);
+    const result = JSON.parse((await run(["import", "--json"], input)).out);
+    expect([result.skipped_already_imported, result.skipped_jobs]).toEqual([skipped, undefined]);
+    const markers = Array(markersLeft).fill(expect.stringContaining("~imported"));
+    expect([keysOf(cli, "mail/"), keysOf(cli, "other/").length]).toEqual([markers, 2]);
+  });
+
+  const FIRST = jobs("mail", 10);
+  const REST = MAIL.slice(FIRST.length);
+
+  test("each part of a split input skips its jobs, and the last leaves no marker", async () => {
+    const { cli, complete, run } = await interrupted();
+    await complete();
+    expect((await run(["import"], FIRST)).out).toStartWith("imported 0 keys; skipped 10 jobs");
+    expect((await run(["import"], REST)).out).toStartWith("imported 0 keys; skipped 30 jobs");
+    expect(keysOf(cli, "mail/")).toEqual([]);
+  });
+
+  test.each([
+    ["the whole input", MAIL, 40],
+    ["a part of it", FIRST, 10],
+  ])("%s explains its skips, and adds those jobs the next time", async (_, input, count) => {
+    const { cli, complete, run } = await interrupted();
+    await complete();
+    expect((await run(["import"], input)).err).toMatch(/an interrupted import.*import once more/);
+    expect((await run(["import"], input)).err).toBe("");
+    expect(keysOf(cli, "mail/jobs/")).toHaveLength(count);
   });
 
   test("a job that is still waiting is overwritten", async () => {
@@ -65,7 +89,7 @@ describe("after an interrupted import", () => {
     await complete();
     const later = job("mail", 3, { position: 99 });
     expect((await run(["import"], later)).out).toStartWith("imported 2 keys; revision");
-    expect((await run(["import"], MAIL)).out).toStartWith("imported 0 keys; skipped 40 jobs");
+    expect((await run(["import"], MAIL)).out).toMatch(/^imported 0 keys; skipped 1 job .* 39 jobs/);
   });
 
   test("a queue that was deleted is imported in full", async () => {

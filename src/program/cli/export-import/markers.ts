@@ -2,9 +2,9 @@
  * Lets a repeated import skip the jobs that workers have completed since it was interrupted.
  *
  * A completed job leaves no key. So each transaction with jobs also writes a marker that lists
- * them, and an import that has finished deletes the markers. A marker names jobs, and not lines, so
- * it also applies if the input was edited or exported again. It lies among the keys of its queue,
- * so it needs no further rights, and is deleted with the queue.
+ * them, and an import that has finished removes its jobs from all markers. A marker names jobs, and
+ * not lines, so it also applies if the input was edited, split or exported again. It lies among the
+ * keys of its queue, so it needs no further rights, and is deleted with the queue.
  */
 import { createHash } from "node:crypto";
 import { messageOf } from "../../../base/thrown";
@@ -23,6 +23,17 @@ export interface Marker {
   readonly jobDigests: readonly string[];
 }
 
+/** What an import removes when it has finished. */
+export interface UsedMarkers {
+  /** The keys of the markers that list only jobs of its input. */
+  readonly whole: Set<string>;
+  /** The markers that also list other jobs, each with only the jobs of the input. */
+  readonly shared: Marker[];
+}
+
+export const parseJobDigests = (value: unknown): readonly string[] =>
+  Array.isArray(value) ? value.map(String) : [];
+
 const digestOf = (text: string): string =>
   createHash("sha256").update(text).digest("base64url").slice(0, DIGEST_LENGTH);
 
@@ -40,13 +51,33 @@ export function createMarker(queue: string, jobs: readonly ImportJob[]): Marker 
 }
 
 /** A failure is only a warning, because an error would make the user repeat a complete import. */
-export async function deleteMarkers(context: Context, keys: Iterable<string>): Promise<void> {
+export async function clearMarkers(
+  context: Context,
+  { shared, whole }: UsedMarkers,
+): Promise<void> {
   try {
-    for (const batch of inTransactions(keys, TXN_OPERATIONS_MAX, (key) => Buffer.byteLength(key))) {
+    for (const batch of inTransactions(whole, TXN_OPERATIONS_MAX, (key) =>
+      Buffer.byteLength(key),
+    )) {
       await context.client.txn({ then: batch.map((key) => ({ delete: key })) });
     }
+    for (const marker of shared) await removeJobs(context, marker);
   } catch (error) {
     const left = `its keys in QUEUE${FOLDER} were not deleted: ${messageOf(error)}`;
     context.terminal.printError(`balsa: warning: the import is complete, but ${left}`);
+  }
+}
+
+/** Uses compare-and-swap, because an import of the other jobs may finish at the same time. */
+async function removeJobs({ client }: Context, { jobDigests, key }: Marker): Promise<void> {
+  for (;;) {
+    const [stored] = (await client.page({ prefix: key, limit: 1 })).items;
+    if (stored?.key !== key) return;
+    const others = parseJobDigests(stored.value).filter((digest) => !jobDigests.includes(digest));
+    const { succeeded } = await client.txn({
+      if: [{ key, mod_revision: stored.mod_revision }],
+      then: [others.length > 0 ? { set: key, value: others } : { delete: key }],
+    });
+    if (succeeded) return;
   }
 }

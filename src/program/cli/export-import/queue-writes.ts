@@ -5,7 +5,14 @@ import { inTransactions } from "../batches";
 import type { Context } from "../context";
 import { BATCH_JOBS_MAX, findStates, type JobStates } from "../jobs";
 import type { ImportJob } from "./check";
-import { createMarker, isMarkerKey, jobDigestOf, type Marker, markerPrefix } from "./markers";
+import {
+  createMarker,
+  isMarkerKey,
+  jobDigestOf,
+  type Marker,
+  markerPrefix,
+  parseJobDigests,
+} from "./markers";
 import type { RecordFile } from "./record-file";
 
 /** The conditions in the write of a job. Each has a key about as long as that of its state. */
@@ -17,14 +24,22 @@ export interface StoredQueue {
   readonly modRevisions: ReadonlyMap<string, number>;
   readonly states: JobStates<{ readonly key: string }>;
   /** The markers in which an interrupted import has listed any of them. */
-  readonly markers: readonly Marker[];
+  readonly markers: readonly StoredMarker[];
+}
+
+/** A marker, reduced to the jobs of the input. */
+interface StoredMarker extends Marker {
+  readonly hasOtherJobs: boolean;
 }
 
 /** The contents of one transaction. */
 export interface JobBatch {
   readonly line: number;
   readonly writes: readonly Txn[];
+  /** The number of jobs that the cluster has in another state. */
   readonly skipped: number;
+  /** The number of jobs that an interrupted import has added, and that are gone. */
+  readonly gone: number;
   readonly marker: Marker;
 }
 
@@ -50,7 +65,7 @@ export async function readQueue(
     if (isState || isValueKey(key) || isMarkerKey(key)) modRevisions.set(key, mod_revision);
   }
 
-  const markers: Marker[] = [];
+  const markers: StoredMarker[] = [];
   let digests: ReadonlySet<string> | undefined;
   for await (const { key, value } of client.list({
     prefix: markerPrefix(queue),
@@ -58,8 +73,10 @@ export async function readQueue(
     signal,
   })) {
     digests ??= new Set(jobs.map(jobDigestOf));
-    const jobDigests = Array.isArray(value) ? value.map(String) : [];
-    if (jobDigests.some((digest) => digests?.has(digest))) markers.push({ key, jobDigests });
+    const listed = parseJobDigests(value);
+    const jobDigests = listed.filter((digest) => digests?.has(digest));
+    const hasOtherJobs = jobDigests.length < listed.length;
+    if (jobDigests.length > 0) markers.push({ key, jobDigests, hasOtherJobs });
   }
   return { modRevisions, states: findStates(stateItems, isValueKey), markers };
 }
@@ -72,7 +89,7 @@ export function* planQueue(
   stored: StoredQueue,
 ): Generator<JobBatch> {
   const imported = new Set(stored.markers.flatMap(({ jobDigests }) => jobDigests));
-  const isCompleted = (job: ImportJob) =>
+  const isGone = (job: ImportJob) =>
     imported.size > 0 && !stored.modRevisions.has(job.valueKey) && imported.has(jobDigestOf(job));
   const bytesOf = ({ stateIndex, stateKey, valueIndex }: ImportJob) =>
     records.bytesOf(valueIndex) +
@@ -81,11 +98,11 @@ export function* planQueue(
   // The marker takes the place of one job.
   for (const batch of inTransactions(jobs, BATCH_JOBS_MAX - 1, bytesOf)) {
     const marker = createMarker(queue, batch);
-    const writes = batch
-      .filter((job) => !isCompleted(job))
-      .flatMap((job) => planJob(records, job, marker, stored) ?? []);
+    const remaining = batch.filter((job) => !isGone(job));
+    const writes = remaining.flatMap((job) => planJob(records, job, marker, stored) ?? []);
     const line = records.lineOf(batch[0]?.stateIndex ?? 0);
-    yield { line, writes, skipped: batch.length - writes.length, marker };
+    const gone = batch.length - remaining.length;
+    yield { line, writes, skipped: remaining.length - writes.length, gone, marker };
   }
 }
 

@@ -7,7 +7,7 @@ import type { Context } from "../context";
 import { formatKeyCount } from "../format";
 import { createProgress } from "../progress";
 import type { CheckedInput } from "./check";
-import { isMarkerKey } from "./markers";
+import { isMarkerKey, type UsedMarkers } from "./markers";
 import { type JobBatch, planQueue, readQueue } from "./queue-writes";
 import type { ImportRecord } from "./records";
 
@@ -15,12 +15,13 @@ export interface ImportResult {
   imported: number;
   /** The keys whose TTL was over at the export. Writing one would delete a live key. */
   expired: number;
-  /** The jobs that the cluster has in another state, or has completed since an earlier attempt. */
+  /** The jobs that the cluster has in another state. */
   skippedJobs: number;
+  /** The jobs that an interrupted import has added, and that were completed or deleted since. */
+  goneJobs: number;
   /** The revision of the last write, or null if nothing was written. */
   revision: number | null;
-  /** The keys of the markers that the import no longer needs. */
-  readonly markers: Set<string>;
+  readonly markers: UsedMarkers;
 }
 
 export async function writeRecords(
@@ -33,8 +34,9 @@ export async function writeRecords(
     imported: 0,
     expired: 0,
     skippedJobs: 0,
+    goneJobs: 0,
     revision: null,
-    markers: new Set(),
+    markers: { whole: new Set(), shared: [] },
   };
 
   function* plainRecords(): Generator<ImportRecord> {
@@ -55,10 +57,11 @@ export async function writeRecords(
     });
   }
 
-  async function writeJobs({ line, marker, skipped, writes }: JobBatch): Promise<void> {
+  async function writeJobs({ gone, line, marker, skipped, writes }: JobBatch): Promise<void> {
     const marking = { then: [{ set: marker.key, value: marker.jobDigests }] };
     const revisions = await send(line, writeEach(context, [...writes, marking]));
-    result.markers.add(marker.key);
+    result.markers.whole.add(marker.key);
+    result.goneJobs += gone;
     result.skippedJobs += skipped;
     for (const revision of revisions.slice(0, -1)) {
       if (revision === null) result.skippedJobs++;
@@ -71,7 +74,10 @@ export async function writeRecords(
   const planned: Iterable<JobBatch>[] = [];
   for (const [queue, jobs] of queues) {
     const stored = await readQueue(context, queue, jobs);
-    for (const { key } of stored.markers) result.markers.add(key);
+    for (const marker of stored.markers) {
+      if (marker.hasOtherJobs) result.markers.shared.push(marker);
+      else result.markers.whole.add(marker.key);
+    }
     planned.push(planQueue(records, queue, jobs, stored));
   }
   for (const batch of inTransactions(plainRecords(), TXN_OPERATIONS_MAX, ({ bytes }) => bytes)) {
