@@ -9,6 +9,7 @@ import { votersUpTo } from "../../machines/raft/raft-fixtures";
 
 const schedule = (changes: Partial<BackupSchedule> = {}): BackupSchedule => ({
   ...{ target: new BackupDirectory("/backups"), intervalMs: 1000, keep: 24, writer: "w" },
+  keepDays: 14,
   ...changes,
 });
 
@@ -37,6 +38,8 @@ test.each<[string, Partial<FlagCheckOptions>]>([
   ["backup-to", { backups: schedule({ target: new BackupDirectory("/bakcups") }) }],
   ["backup-every", { backups: schedule({ intervalMs: 2000 }) }],
   ["backup-keep", { backups: schedule({ keep: 1 }) }],
+  ["backup-keep", { backups: schedule({ keepDays: 0 }) }],
+  ["backup-keep", { backups: schedule({ keep: 1, keepDays: 0 }) }],
 ])("reports another --%s until it is corrected, and logs it once", (flag, changes) => {
   const { check, logged } = started();
   check.onPeerHello(helloWith(changes));
@@ -45,6 +48,13 @@ test.each<[string, Partial<FlagCheckOptions>]>([
   expect(check.problems()).toEqual(logged);
   check.onPeerHello(helloWith({}));
   expect(check.problems()).toEqual([]);
+});
+
+test("accepts a peer that does not share its daily retention", () => {
+  const { check } = started();
+  const sharedFlags = check.sharedFlags.filter(({ flag }) => flag !== "backup-keep-days");
+  check.onPeerHello({ ...helloWith({}), sharedFlags });
+  expect([sharedFlags.length, check.problems()]).toEqual([4, []]);
 });
 
 test("ignores flags that a peer lacks, earlier releases, non-members and absent members", () => {
