@@ -2,7 +2,9 @@
  * The limits of a transaction with `STORED_VALUES_HEADER`. It must carry any value that a node can
  * hold: etcd's API accepts larger values than HTTP, and `PUT` has no JSON around its value.
  *
- * Any client can send the header, so it must admit no value that other requests could not store.
+ * Any writer can send the header, and so store a value above HTTP's usual limit even while etcd's
+ * API is off. That is harmless: the value stays within `--max-request-bytes`, which every node can
+ * store and serve, and the request counts toward the quota and the memory budgets like any other.
  */
 import { scanJsonLayout } from "../../../base/json/parts";
 import { JSON_DEPTH_MAX } from "../../../model/limits";
