@@ -1,5 +1,6 @@
 /** Backups in an S3 bucket. */
-import type { BackupTarget } from "../actors/backups/backup-target";
+import { type BackupTarget, DamagedUploadError } from "../actors/backups/backup-target";
+import { messageOf } from "../base/thrown";
 import { readElements, type S3Access, S3Client, S3Error, type S3Waiting } from "./s3-client";
 
 /** The parts of `s3://bucket/path`. The path has no leading slash. */
@@ -86,8 +87,11 @@ export class BackupBucket implements BackupTarget {
     const { headers } = await this.#client.send({ method: "HEAD", key });
     const size = Number(headers.get("content-length") ?? sentBytes);
     if (size === sentBytes) return;
-    await this.remove(name);
-    throw new Error(`the bucket has stored ${size} of ${sentBytes} bytes`);
+    const damage = `the bucket has stored ${size} of ${sentBytes} bytes`;
+    await this.remove(name).catch((error: unknown) => {
+      throw new DamagedUploadError(`${damage}, and cannot delete ${name}: ${messageOf(error)}`);
+    });
+    throw new Error(damage);
   }
 
   /** Returns the number of bytes. */

@@ -15,3 +15,6 @@ export interface BackupTarget {
 }
 
 export const PARTIAL_SUFFIX = ".partial";
+
+/** An upload has left a file under its final name that is known to be damaged. */
+export class DamagedUploadError extends Error {}

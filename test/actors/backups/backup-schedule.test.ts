@@ -3,6 +3,7 @@ import { expect, test } from "bun:test";
 import { findAllBackups, findExpired, nextBackup } from "../../../src/actors/backups/backup-names";
 import { DELETE_FAILURES_MAX } from "../../../src/actors/backups/backup-pruner";
 import { BACKUP_STALL_MS, BackupScheduler } from "../../../src/actors/backups/backup-scheduler";
+import { DamagedUploadError } from "../../../src/actors/backups/backup-target";
 import { noLeader } from "../../../src/model/errors";
 import { FakeClock } from "../../support/fake-clock";
 import { recordingLogger } from "../../support/recording-logger";
@@ -272,6 +273,53 @@ test("a follower leaves later changes to the leader, and counts its own failures
   await runUntil(50_000);
   expect(take()).toEqual(["error: a scheduled backup failed: no bucket"]);
   expect(metric("failures_total")).toBe(1);
+});
+
+test("a follower reports its failure until a later check succeeds", async () => {
+  const { raft, runUntil, scheduler, state } = scheduling();
+  raft.isServing = false;
+  state.onChunk = () => Promise.reject(new Error("read-only"));
+  await runUntil(30_000);
+  expect(scheduler.problem()).toBe("scheduled backups are failing on this follower: read-only");
+  state.names.push("balsa-c-01-000001-19700101T000030Z-r1-i3.backup");
+  await runUntil(41_000);
+  expect(scheduler.problem()).toBeNull();
+});
+
+test.each([
+  ["a leader", "the same state", true, "r1-i3", 0],
+  ["a follower", "a later state", false, "r2-i4", 0],
+  ["a follower", "an earlier state", false, "r0-i2", 1],
+])("%s loses its upload while a peer stores %s", async (_, __, isServing, position, failures) => {
+  const { metric, raft, runUntil, scheduler, state } = scheduling();
+  raft.isServing = isServing;
+  state.onChunk = () => {
+    state.names.push(`balsa-c-01-000002-19700101T000000Z-${position}.backup`);
+    throw new Error("the partial file is gone");
+  };
+  await runUntil(21_000);
+  expect([state.names.length, metric("failures_total")]).toEqual([1, failures]);
+  expect(scheduler.problem() !== null).toBe(failures > 0);
+});
+
+test.each([
+  ["an idle leader", true],
+  ["a former leader", false],
+])("%s keeps trying to delete a damaged upload", async (_, isServing) => {
+  const { raft, runUntil, state, take } = scheduling();
+  state.onRemove = refusing(() => true);
+  state.onStored = () => {
+    state.onStored = null;
+    throw new DamagedUploadError("the bucket has stored 5 of 15 bytes");
+  };
+  await runUntil(1000);
+  raft.isServing = isServing;
+  await runUntil(30_000);
+  expect(sequencesOf(state.names)).toEqual([1, 2]);
+  expect(take()).toContain("warn: a damaged backup cannot be deleted: it is locked");
+  state.onRemove = null;
+  await runUntil(45_000);
+  expect(sequencesOf(state.names)).toEqual([2]);
 });
 
 /** Stores a backup at each of these hours. Returns the hours of the retained ones, oldest first. */

@@ -4,6 +4,7 @@ import { createHash } from "node:crypto";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { DamagedUploadError } from "../../../src/actors/backups/backup-target";
 import { BackupBucket, PART_BYTES } from "../../../src/platform/backup-bucket";
 import { readS3Access } from "../../../src/program/config/backup-config";
 import { listBackups, verifyBackup } from "../../../src/program/recovery/backups";
@@ -162,6 +163,17 @@ test.each([
   ],
 ])("an error names its cause (%#)", async (respond, message) => {
   await expect(serve(respond).open().list("")).rejects.toThrow(message);
+});
+
+test("an upload reports a damaged object that it cannot delete", async () => {
+  const { open } = serve(({ method }) =>
+    method === "DELETE" ? failure("AccessDenied", 403) : new Response("short"),
+  );
+  const error = await open()
+    .upload("x", chunksOf(15))
+    .catch((thrown) => thrown);
+  expect(error).toBeInstanceOf(DamagedUploadError);
+  expect(error.message).toMatch(/stored 5 of 15 bytes, and cannot delete x: .*AccessDenied/);
 });
 
 test("a failed download names its cause", async () => {
