@@ -192,7 +192,7 @@ step("install", 3, async () => {
 
 step("reset a lost password", 3, async () => {
   await cluster.shell("echo lost | kubectl exec -i balsa-0 -- balsa auth passwd admin");
-  await untilPasses(() => expect(members()).rejects.toThrow("sign in"));
+  await untilPasses(() => expect(members()).rejects.toThrow("unauthenticated"));
   await cluster.shell(commandsOf("Certificates and passwords")[0]);
 });
 
