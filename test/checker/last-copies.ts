@@ -5,6 +5,7 @@ import type { Simulation } from "../../src/simulation/cluster/simulation";
 import type { SimulatedNode } from "../../src/simulation/node/node";
 import { writeCorruptionMarker } from "../../src/store/directory/corruption-marker";
 import { LAST_COPY } from "./check-names";
+import { contextOf } from "./invariants/invariant";
 import { watchLastCopies } from "./invariants/last-copy";
 import { Fork, recoverNode } from "./recovery";
 import { Revert, type Step } from "./reverts";
@@ -23,6 +24,39 @@ export const OUTRUN: readonly Step[] = [
 export function playLateCopy(seed: string, ahead: readonly Step[], later: readonly Step[]): Revert {
   const revert = new Revert(seed, 3, ahead, checkLastCopies);
   revert.startOlderFirst(later);
+  return revert;
+}
+
+/** The newest copy meets the others, but stops before they elect a leader for its last term. */
+export function playBriefMeeting(seed: string): Revert {
+  const revert = new Revert(seed, 3, ["elect", "write"], checkLastCopies);
+  const { newest, older, sim } = revert;
+  for (const node of sim.nodes) sim.boot(node);
+  sim.until(() => older.every((node) => contextOf(node).peers.has(newest.id)), 1000);
+  sim.kill(newest);
+  revert.perform(OUTRUN);
+  sim.boot(newest);
+  sim.run(3000);
+  return revert;
+}
+
+/** A follower keeps running, isolated, while the others are reverted and reuse its term. */
+export function playIsolatedCopy(seed: string): Revert {
+  const revert = new Revert(seed, 3, [], checkLastCopies);
+  const { newest, older, sim } = revert;
+  const copies = older.map((node) => ({ node, copy: node.disk.durableCopy() }));
+  revert.startOlderFirst([]);
+  revert.perform(["write"]);
+  sim.isolate(newest);
+  for (const { copy, node } of copies) {
+    sim.kill(node);
+    node.disk.rollBackTo(copy);
+  }
+  for (const node of older) sim.boot(node);
+  sim.run(2000);
+  revert.perform(OUTRUN, older);
+  sim.heal();
+  sim.run(5000);
   return revert;
 }
 

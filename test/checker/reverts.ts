@@ -39,16 +39,16 @@ export class Revert {
     return `${this.#writes}`.padEnd(500);
   }
 
-  perform(steps: readonly Step[]): void {
+  perform(steps: readonly Step[], nodes: readonly SimulatedNode[] = this.sim.nodes): void {
     const { sim } = this;
     for (const step of steps) {
       sim.leader();
       sim.run(100);
       if (step === "elect") sim.transfer(null).wait();
-      else if (step === "write") this.#write(4);
-      else if (step === "writeOnce") this.#write(1);
+      else if (step === "write") this.#write(4, nodes);
+      else if (step === "writeOnce") this.#write(1, nodes);
       else if (step === "restart") this.#restart();
-      else for (const node of sim.nodes) if (node.isUp) sim.takeSnapshot(node).wait();
+      else for (const node of nodes) if (node.isUp) sim.takeSnapshot(node).wait();
       sim.run(100);
     }
   }
@@ -79,10 +79,11 @@ export class Revert {
     sim.leader();
   }
 
-  #write(times: number): void {
+  #write(times: number, nodes: readonly SimulatedNode[]): void {
+    const options = nodes.includes(this.newest) ? {} : { on: this.sim.leader() };
     for (let count = 0; count < times; count++) {
       this.#writes++;
-      this.sim.set("key", this.lastValue).wait();
+      this.sim.set("key", this.lastValue, options).wait();
     }
   }
 }

@@ -4,7 +4,9 @@ import { simulate } from "../../src/simulation";
 import {
   checkLastCopies,
   OUTRUN,
+  playBriefMeeting,
   playDivergedCopy,
+  playIsolatedCopy,
   playLateCopy,
   playSecondRejoin,
   rejoin,
@@ -47,6 +49,15 @@ describe("the newest copy starts after the others have compacted their logs", ()
     expect(salvageKept(newest)).toBe(revision);
   });
 
+  test.each([
+    ["it has met them only before their election", playBriefMeeting],
+    ["it has followed the first leader of the reused term all along", playIsolatedCopy],
+  ])("and keeps its files if %s", (_, play) => {
+    const { lastValue, newest, sim } = play("1");
+    expect(sim.textAt(newest, "key")).toBe(lastValue);
+    expect(salvageKept(newest)).toBe(8);
+  });
+
   test("and keeps a single write that it does not know to be committed", () => {
     const { newest } = playLateCopy("1", ["writeOnce"], OUTRUN);
     expect(salvageKept(newest)).toBe(5);
@@ -79,7 +90,7 @@ describe("the newest copy starts after the others have compacted their logs", ()
 
 describe("a healthy node that needs a snapshot keeps nothing", () => {
   /** Returns the kept files of the node that `leave` has stopped or isolated. */
-  function catchUp(leave, meanwhile = () => {}) {
+  function catchUp(leave, meanwhile = () => {}, duringTransfer = null) {
     const sim = simulate({ seed: 1, nodes: 3, streams: true });
     const write = (on = sim.leader()) => {
       for (let count = 0; count < 10; count++) sim.set("key", "x".repeat(500), { on }).wait();
@@ -96,6 +107,10 @@ describe("a healthy node that needs a snapshot keeps nothing", () => {
     }
     sim.heal();
     sim.boot(node);
+    if (duringTransfer !== null) {
+      sim.until(() => node.running.actor.raft.context.receiving !== null, 3000);
+      duringTransfer(sim, node);
+    }
     sim.run(3000);
     expect(node.running.actor.raft.context.snapshot).not.toBeNull();
     return keptOn(node);
@@ -114,6 +129,11 @@ describe("a healthy node that needs a snapshot keeps nothing", () => {
   test("after an outage with elections", () => {
     const elect = (sim, node) => sim.transfer(sim.others(node, sim.leader())[0]).wait();
     expect(catchUp(killFollower, elect)).toEqual([]);
+  });
+
+  test("if it restarts during the transfer", () => {
+    const restart = (sim, node) => sim.boot(kill(sim, node));
+    expect(catchUp(killFollower, undefined, restart)).toEqual([]);
   });
 
   test("after it was stopped as the leader", () => {

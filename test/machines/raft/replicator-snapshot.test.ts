@@ -22,6 +22,12 @@ const begins: ReturnType<ReplicatorDriver["beat"]> = {
   sent: [["chunk", 0, 10]],
 };
 
+/** A transfer that resumes names the compacted entries of `probing` again. */
+const compared: Sent[] = [
+  [1, null],
+  [2, null],
+];
+
 /** Heartbeats first name these compacted entries. */
 const beginsAfter = (...indexes: number[]): typeof begins => ({
   ...begins,
@@ -67,9 +73,9 @@ describe("starting a snapshot transfer", () => {
     expect(driver.reject(16, [13, null])).toEqual(beginsAfter(3, 4, 5, 6, 7, 9, 10, 12));
   });
 
-  test("does not name the last entry of a peer that it first met after compacting it", () => {
+  test("does not name the last entry of a peer that first matched after its compaction", () => {
     const driver = new ReplicatorDriver(compactedLog(8, 4), window, snapshot);
-    driver.firstMetAtBase = 4;
+    driver.firstMatchedAtBase = 4;
     driver.beat();
     expect(driver.reject(8, [4, null])).toEqual(beginsAfter(1, 2));
   });
@@ -192,7 +198,7 @@ describe("a snapshot transfer with lost chunks", () => {
       expect(driver.openRound().sent).toEqual([[4, null]]);
       expect(driver.reject(4, [3, null])).toEqual({
         state: "snapshot.probing",
-        sent: [["chunk", acknowledgedBytes, 10]],
+        sent: [...compared, ["chunk", acknowledgedBytes, 10]],
       });
     }
   });
@@ -211,7 +217,7 @@ describe("a snapshot transfer with lost chunks", () => {
     expect(driver.lose()).toEqual({ state: "snapshot.silent", sent: [] });
     expect(driver.lose()).toEqual({ state: "snapshot.silent", sent: [] });
     expect(driver.beat()).toEqual({ state: "snapshot.silent", sent: [[4, null]] });
-    expect(driver.reject(4, [3, null]).sent).toEqual([["chunk", 20, 10]]);
+    expect(driver.reject(4, [3, null]).sent).toEqual([...compared, ["chunk", 20, 10]]);
     const alone = probing();
     expect(alone.lose()).toEqual({ state: "snapshot.silent", sent: [] });
     expect(alone.receive(snapshot, 10)).toMatchObject({ state: "snapshot.streaming" });
@@ -223,7 +229,7 @@ describe("a snapshot transfer with lost chunks", () => {
     fallSilent(driver);
     expect(driver.reject(4, [3, null])).toEqual({
       state: "snapshot.probing",
-      sent: [["chunk", 94, 1]],
+      sent: [...compared, ["chunk", 94, 1]],
     });
     // The peer is still loading the snapshot.
     expect(driver.receive(snapshot, 95)).toEqual({ state: "snapshot.streaming", sent: [] });
@@ -234,10 +240,7 @@ describe("a snapshot transfer with lost chunks", () => {
     driver.snapshot = snapshotAt([8, 1], { byteLength: 7 });
     expect(driver.beat()).toEqual({
       state: "snapshot.probing",
-      sent: [
-        [4, null],
-        ["chunk", 0, 7],
-      ],
+      sent: [[4, null], ...compared, ["chunk", 0, 7]],
     });
   });
 
