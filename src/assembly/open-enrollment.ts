@@ -4,6 +4,7 @@ import { type LinkEnvironment, linkLimitsFor } from "../actors/links/link-enviro
 import type { Admission } from "../machines/enrollment/survey";
 import type { Naming } from "../model/enrollment";
 import { deriveClusterId } from "./cluster-id";
+import { logKeptDeletions } from "./kept-deletions";
 import type { JoinInfo, NodeSetup } from "./node-setup";
 import { firstPeerPort } from "./peer-port";
 
@@ -34,6 +35,7 @@ export function openEnrollment(
 ): Enrollment {
   const { backups, clusterToken, naming, settings, timing, token } = setup;
   const limits = linkLimitsFor(timing.electionTimeoutMs);
+  logKeptDeletions(environment.files, environment.logger);
   const enrollment: Enrollment = new Enrollment({
     ...environment,
     backups,

@@ -1,7 +1,7 @@
 /**
  * A node deletes a log or snapshot file only if it can prove that the file is redundant. Otherwise
- * it renames the file to `kept-REASON-NUMBER-*`, which the store ignores. The files with one prefix
- * form a set, and belong to one history.
+ * it renames the file to `kept-REASON-NUMBER-*.kept`, which the store ignores. The files with one
+ * prefix form a set, and belong to one history.
  *
  *     reason     the files                                             the number
  *     replaced   a snapshot has taken their place                      the snapshot's last index
@@ -12,6 +12,7 @@
  * A full disk deletes sets, so that they never keep a node from working or healing.
  */
 import { type FileSystem, type KeptSet, NoSpaceError, type RemoveOptions } from "../ports";
+import { withReserve } from "./reserve";
 
 export const KEPT_PREFIX = "kept-";
 /** Ordered by how likely a set is to have the only copy of a write. The first is deleted first. */
@@ -20,6 +21,9 @@ type Reason = (typeof REASONS)[number];
 
 export const keptSet = (reason: Reason, number: number): KeptSet =>
   `${KEPT_PREFIX}${reason}-${number}-`;
+
+/** The suffix protects the file after a rollback: a rejoin of 0.13.0 takes over all `*.balsa`. */
+export const keptName = (set: KeptSet, name: string): string => `${set}${name}.kept`;
 
 export interface DiscardOptions extends RemoveOptions {
   /** The set that receives the files. Without it, they are deleted. */
@@ -32,15 +36,22 @@ export function discardFile(files: FileSystem, name: string, options: DiscardOpt
   else keepFile(files, name, options.keptAs);
 }
 
-/** Moves a file to a set, and overwrites none. If the disk is too full for that, it deletes it. */
+/**
+ * Moves a file to a set, and overwrites none. If the disk is too full for that, it deletes the
+ * other sets, and as a last resort the file.
+ */
 export function keepFile(files: FileSystem, name: string, set: KeptSet, nameInSet = name): void {
-  let newName = set + nameInSet;
+  let newName = keptName(set, nameInSet);
   while (files.exists(newName)) newName = set + newName;
   try {
-    files.rename(name, newName);
+    withReserve(
+      () => freeKeptSet(files, set) !== null,
+      () => files.rename(name, newName),
+    );
   } catch (error) {
     if (!(error instanceof NoSpaceError)) throw error;
     files.remove(name);
+    files.onKeptDeleted?.(name);
   }
 }
 
@@ -62,7 +73,9 @@ export function removeKeptSet(files: FileSystem, set: KeptSet): boolean {
 }
 
 /** Deletes one set to free space on a full disk, and returns it. Returns null if there is none. */
-export function freeKeptSet(files: FileSystem): KeptSet | null {
+export function freeKeptSet(files: FileSystem, except?: KeptSet): KeptSet | null {
   const sets = REASONS.flatMap((reason) => findKeptSets(files, reason));
-  return sets.find((set) => removeKeptSet(files, set)) ?? null;
+  const freed = sets.find((set) => set !== except && removeKeptSet(files, set)) ?? null;
+  if (freed !== null) files.onKeptDeleted?.(`${freed}*`);
+  return freed;
 }

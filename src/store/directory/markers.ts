@@ -5,8 +5,6 @@
  *     method         the node has found that                   the next start
  *     markCorrupt    its state differs from the majority's     discards the state and the log
  *     markForked     it has writes that the cluster lacks      fails until an operator decides
- *
- * `markLeft` only allows a later rejoin to delete this node's files; see `set-aside.ts`.
  */
 import type { FatalError } from "../../model/errors";
 import { type FileSystem, NoSpaceError } from "../ports";
@@ -16,10 +14,9 @@ import {
   createEmptyCorruptionMarker,
   writeCorruptionMarker,
 } from "./corruption-marker";
-import { createMarker, writeFailed } from "./data-files";
+import { writeFailed } from "./data-files";
 import { createForkMarker, FORK_FILE } from "./fork-marker";
 import { withReserve } from "./reserve";
-import { LEFT_FILE } from "./set-aside";
 
 export class Markers {
   constructor(
@@ -45,15 +42,6 @@ export class Markers {
       withReserve(this.releaseReserve, () => createForkMarker(this.files));
     } catch (error) {
       this.#fail(FORK_FILE, error);
-    }
-  }
-
-  /** Records that the cluster has removed this node, and has its whole log. */
-  markLeft(): void {
-    try {
-      createMarker(this.files, LEFT_FILE);
-    } catch {
-      // A node is often removed for its failing disk. Without the marker, its files are kept.
     }
   }
 

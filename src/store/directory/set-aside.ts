@@ -1,19 +1,14 @@
 /**
  * Empties a data directory for a new identity without deleting its data: the files get a prefix
- * that the store ignores. The files of an earlier identity then move on to a set of kept files,
- * unless the cluster is known to have all their writes.
+ * that the store ignores. The files of an earlier identity then move on to a set of kept files.
  */
-import { relateIds } from "../../model/cluster-id";
-import { FatalError } from "../../model/errors";
 import type { FileSystem, KeptSet } from "../ports";
 import { ORIGINAL_PREFIX } from "./data-files";
-import { IDENTITY_FILE, readIdentity } from "./identity";
-import { KEPT_PREFIX, keepFile, keptSet } from "./kept-files";
+import { IDENTITY_FILE } from "./identity";
+import { KEPT_PREFIX, keepFile, keptName, keptSet } from "./kept-files";
 import { RESERVE_FILE } from "./reserve";
 
 export const SET_ASIDE_PREFIX = "removed-";
-/** An empty file. It records that the cluster had the node's whole log when it removed the node. */
-export const LEFT_FILE = "left.balsa";
 /** The identity has this name while the other files are renamed, so a crash is detected. */
 const MARKER_FILE = "identity.leaving";
 const EARLIER_IDENTITY = SET_ASIDE_PREFIX + IDENTITY_FILE;
@@ -25,7 +20,7 @@ export const isSetAside = (name: string): boolean =>
 /** The directory must be locked. It does nothing if the directory has no identity. */
 export function setAside(files: FileSystem): void {
   if (!files.exists(IDENTITY_FILE)) return;
-  discardEarlier(files);
+  keepEarlier(files);
   files.syncDirectory();
   files.rename(IDENTITY_FILE, MARKER_FILE);
   finishSettingAside(files);
@@ -45,42 +40,24 @@ export function finishSettingAside(files: FileSystem): void {
 }
 
 /** Frees the prefix. The identity moves last, so that a repeat after a crash uses the same set. */
-function discardEarlier(files: FileSystem): void {
+function keepEarlier(files: FileSystem): void {
   const names = files
     .list()
     .filter((name) => name.startsWith(SET_ASIDE_PREFIX))
     .map((name) => name.slice(SET_ASIDE_PREFIX.length));
   const set = findUnfinishedSet(files);
-  const isRedundant = hasLeftThisCluster(files);
-  const discard = (name: string) => {
-    // Releases up to 0.13.0 also give the prefix to files that were already set aside.
-    if (isRedundant && !isSetAside(name)) files.remove(SET_ASIDE_PREFIX + name);
-    else keepFile(files, SET_ASIDE_PREFIX + name, set, name);
-  };
-  for (const name of names) if (name !== IDENTITY_FILE) discard(name);
+  const keep = (name: string) => keepFile(files, SET_ASIDE_PREFIX + name, set, name);
+  for (const name of names) if (name !== IDENTITY_FILE) keep(name);
   if (!names.includes(IDENTITY_FILE)) return;
   files.syncDirectory();
-  discard(IDENTITY_FILE);
+  keep(IDENTITY_FILE);
 }
 
 /** Returns the first set that has no identity, or no file at all. */
 function findUnfinishedSet(files: FileSystem): KeptSet {
   let number = 1;
-  while (files.exists(keptSet("removed", number) + IDENTITY_FILE)) number++;
+  while (files.exists(keptName(keptSet("removed", number), IDENTITY_FILE))) number++;
   return keptSet("removed", number);
-}
-
-/** A recovery changes the cluster ID, and may give up writes that the cluster had before. */
-function hasLeftThisCluster(files: FileSystem): boolean {
-  if (!files.exists(SET_ASIDE_PREFIX + LEFT_FILE) || !files.exists(EARLIER_IDENTITY)) return false;
-  try {
-    const earlier = readIdentity(files, EARLIER_IDENTITY);
-    return relateIds(earlier.clusterId, readIdentity(files).clusterId) === "same";
-  } catch (error) {
-    // A damaged identity proves nothing.
-    if (error instanceof FatalError) return false;
-    throw error;
-  }
 }
 
 const isStoreFile = (name: string): boolean => name.endsWith(".balsa") && !isSetAside(name);

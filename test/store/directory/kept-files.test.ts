@@ -50,6 +50,27 @@ describe("a full disk", () => {
     expect(rig.disk.list()).toEqual(others);
   });
 
+  test.each([
+    [
+      1,
+      ["kept-damaged-1-*"],
+      ["kept-diverged-1-a", "kept-replaced-2-a", "kept-replaced-2-log.kept"],
+    ],
+    [9, ["kept-damaged-1-*", "kept-diverged-1-*", "log"], ["kept-replaced-2-a"]],
+  ])("that refuses %i renames deletes other sets first, and reports it", (times, deleted, left) => {
+    const rig = new Rig();
+    for (const name of ["kept-damaged-1-a", "kept-diverged-1-a", "kept-replaced-2-a", "log"])
+      rig.put(name);
+    let refusals = 0;
+    rig.disk.onOperation = ({ kind }) =>
+      kind === "rename" && refusals++ < times ? { kind: "noSpace", bytesTaken: 0 } : null;
+    const reported = [];
+    const { files } = rig;
+    files.onKeptDeleted = (pattern) => reported.push(pattern);
+    keepFile(files, "log", "kept-replaced-2-");
+    expect([reported, rig.disk.list()]).toEqual([deleted, left]);
+  });
+
   test("takes only the sets that a write needs, and leaves the reserve", () => {
     const rig = new Rig();
     rig.open();
@@ -71,8 +92,8 @@ describe("a full disk", () => {
 });
 
 describe("a rejoin", () => {
-  function rejoinAfter(rig: Rig, last = () => {}): void {
-    rig.run(last);
+  function rejoinAfter(rig: Rig): void {
+    rig.run();
     setAside(rig.files);
   }
 
@@ -81,26 +102,20 @@ describe("a rejoin", () => {
     for (const _ of [1, 2, 3]) rejoinAfter(rig);
     const names = rig.named("removed-").map((name) => name.replace("removed-", ""));
     expect(rig.named("kept-")).toEqual(
-      [1, 2].flatMap((number) => names.map((name) => `kept-removed-${number}-${name}`)),
+      [1, 2].flatMap((number) => names.map((name) => `kept-removed-${number}-${name}.kept`)),
     );
   });
 
-  test("deletes the files of an identity that left this cluster, but no others among them", () => {
+  test("leaves other unused files alone, and gives no kept file a name that 0.13.0 takes", () => {
     const rig = new Rig();
     rig.put("original-log.balsa");
-    rejoinAfter(rig, () => rig.opened.snapshots.markLeft());
-    rig.put("removed-original-log.balsa");
-    rejoinAfter(rig);
-    expect(rig.named("kept-")).toEqual(["kept-removed-1-original-log.balsa"]);
+    for (const _ of [1, 2]) rejoinAfter(rig);
     expect(rig.named("original-")).toEqual(["original-log.balsa"]);
-  });
-
-  test("keeps them if their identity is damaged", () => {
-    const rig = new Rig();
-    rejoinAfter(rig, () => rig.opened.snapshots.markLeft());
-    rig.disk.flipBit("removed-identity.balsa", 30);
-    rejoinAfter(rig);
-    expect(rig.named("kept-removed-1-log-")).toHaveLength(1);
+    expect(rig.named("kept-").map((name) => name.endsWith(".balsa"))).toEqual([
+      false,
+      false,
+      false,
+    ]);
   });
 
   test("does not split a set if the power fails", () => {
@@ -114,7 +129,7 @@ describe("a rejoin", () => {
       expect(() => setAside(rig.files)).toThrow();
       rig.disk.crash(randomFrom(step).random);
       setAside(rig.files);
-      expect(rig.named("kept-")).toEqual(expected.map((name) => `kept-${name}`));
+      expect(rig.named("kept-")).toEqual(expected.map((name) => `kept-${name}.kept`));
     }
   });
 });
