@@ -60,12 +60,16 @@ export function playIsolatedCopy(seed: string): Revert {
   return revert;
 }
 
+/** The node must be stopped. */
+export function markDiverged({ disk, witness }: SimulatedNode): void {
+  const marker = { upTo: logIndex(witness.lastIndex), reason: "a majority has another state" };
+  writeCorruptionMarker(disk.mount({ setTimeout: () => null }), marker);
+}
+
 /** The newest copy is found to have diverged before it is found to be a fork. */
 export function playDivergedCopy(seed: string): Revert {
   const revert = new Revert(seed, 3, ["write"], checkLastCopies);
-  const { disk, witness } = revert.newest;
-  const marker = { upTo: logIndex(witness.lastIndex), reason: "a majority has another state" };
-  writeCorruptionMarker(disk.mount({ setTimeout: () => null }), marker);
+  markDiverged(revert.newest);
   revert.startOlderFirst(["write", "write"]);
   return revert;
 }

@@ -3,6 +3,7 @@ import { describe, expect, test } from "bun:test";
 import { simulate } from "../../src/simulation";
 import {
   checkLastCopies,
+  markDiverged,
   OUTRUN,
   playBriefMeeting,
   playDivergedCopy,
@@ -155,6 +156,23 @@ test("a diverged node keeps the writes that only it has, and copies the state", 
   const { lastValue, newest, sim } = playDivergedCopy("1");
   expect(sim.textAt(newest, "key")).toBe(lastValue);
   expect(salvageKept(newest)).toBe(8);
+});
+
+test("repeated divergences keep the first set, and none that the leader has supplied", () => {
+  const revert = playDivergedCopy("1");
+  const { newest, sim } = revert;
+  const first = keptOn(newest);
+  const counts = [1, 2, 3].map(() => {
+    revert.perform(OUTRUN);
+    sim.kill(newest);
+    markDiverged(newest);
+    sim.boot(newest);
+    sim.run(3000);
+    return new Set(keptOn(newest).map((name) => name.split("-")[2])).size;
+  });
+  // The first repair needed no snapshot, so nothing names the source of the second set.
+  expect(counts).toEqual([2, 2, 2]);
+  expect(keptOn(newest)).toEqual(expect.arrayContaining(first));
 });
 
 test("rejoins keep the files from before a recovery", () => {

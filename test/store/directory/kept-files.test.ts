@@ -1,7 +1,7 @@
 /** Files that are not proven redundant are renamed, and stay until the disk is full. */
 import { describe, expect, test } from "bun:test";
 import { replaceFile } from "../../../src/store/directory/data-files";
-import { freeKeptSet, keepFile } from "../../../src/store/directory/kept-files";
+import { findKeptSets, freeKeptSet, keepFile } from "../../../src/store/directory/kept-files";
 import { setAside } from "../../../src/store/directory/set-aside";
 import { randomFrom } from "../../support/seeded-random";
 import { CopiedFiles } from "../salvage/copied-files";
@@ -134,16 +134,35 @@ describe("a rejoin", () => {
   });
 });
 
-test.each([
-  [false, "kept-diverged-2-"],
-  [true, "kept-diverged-1-"],
-])("of two divergences, one set stays (the second had agreed: %p)", (hadAgreed, set) => {
-  const rig = new Rig();
-  for (const _ of [1, 2]) {
-    rig.run(() => rig.opened.snapshots.markCorrupt({ upTo: 3, reason: "a test", hadAgreed }));
+describe("a later divergence", () => {
+  const source = { term: 1, startId: 7 };
+
+  /** Copies from each source after a divergence, and returns the sets that are left. */
+  function divergeAndCopy(sources, rig = new Rig()) {
+    const markCorrupt = () => rig.opened.snapshots.markCorrupt({ upTo: 3, reason: "a test" });
+    rig.run(markCorrupt);
+    for (const one of sources) {
+      rig.run(() => {
+        rig.opened.snapshots.recordCopySource(one);
+        markCorrupt();
+      });
+    }
+    return findKeptSets(rig.files, "diverged");
   }
-  rig.open();
-  expect(rig.named("kept-")).toEqual([expect.stringContaining(`${set}log-`)]);
+
+  test("deletes no set but those that the same leader has supplied", () => {
+    expect(divergeAndCopy([source, source, source])).toEqual(["kept-diverged-1-"]);
+  });
+
+  test.each([{ term: 2 }, { startId: 8 }])("keeps its set if the leader has %p", (change) => {
+    expect(divergeAndCopy([source, { ...source, ...change }])).toHaveLength(2);
+  });
+
+  test("keeps a set that also has files of an earlier identity", () => {
+    const rig = new Rig();
+    rig.put("kept-diverged-2-log");
+    expect(divergeAndCopy([source, source], rig)).toHaveLength(2);
+  });
 });
 
 describe("a start", () => {
