@@ -73,7 +73,9 @@ class History {
 
   noteApplied(node: SimulatedNode, entry: LogEntry): void {
     const last = this.#lastApplied.get(node);
-    const parent = last?.index === entry.index - 1 ? last : this.#loadedBy(node, entry.index - 1);
+    const previous = last?.index === entry.index - 1 ? last : undefined;
+    // A snapshot of another history can have replaced the state at that very index.
+    const parent = this.#loadedBy(node, entry.index - 1) ?? previous;
     this.#lastApplied.set(node, this.#link(keyOf(entry), entry, parent));
   }
 
@@ -84,7 +86,7 @@ class History {
     if (this.#snapshots.has(hash)) return;
     const end = positionOf(file);
     const applied = lineOf(this.#lastApplied.get(file.node));
-    const link = applied.find((one) => isAt(one, end)) ?? this.#findAt(end);
+    const link = applied.find((one) => isAt(one, end)) ?? this.#findSnapshotAt(end);
     // A recovery begins a term with a snapshot of what the node had.
     this.#snapshots.set(hash, link ?? { ...end, key: hash, parent: applied[0] });
   }
@@ -96,7 +98,7 @@ class History {
   /** Returns the last entry of a snapshot. A damaged one is known only by its name. */
   endOf(file: DataFile): Link | undefined {
     if (!SNAPSHOT.test(file.name)) return undefined;
-    return this.#snapshots.get(hashOf(file)) ?? this.#findAt(positionOf(file));
+    return this.#snapshots.get(hashOf(file)) ?? this.#findSnapshotAt(positionOf(file));
   }
 
   #loadedBy(node: SimulatedNode, index: number): Link | undefined {
@@ -118,9 +120,9 @@ class History {
     return link;
   }
 
-  #findAt(position: Position): Link | undefined {
-    const all = [...this.#snapshots.values(), ...[...this.#links.values()].flat()];
-    return all.find((link) => isAt(link, position));
+  /** Searches only snapshots, because a recovery can begin where the old cluster has an entry. */
+  #findSnapshotAt(position: Position): Link | undefined {
+    return [...this.#snapshots.values()].find((link) => isAt(link, position));
   }
 }
 
