@@ -1,7 +1,7 @@
 /**
  * A request to reset the administrator, which `balsa auth reset` leaves in a data directory for the
- * node's next start. Whoever can write there already has all data, so it needs no account. The
- * file holds the hash of the new password.
+ * node's next start. A user who can write there already has all data, so it needs no account.
+ * The file holds the hash of the new password.
  */
 import {
   closeSync,
