@@ -169,7 +169,7 @@ procedure("nodes join with their folders after the password has changed", async 
 
 procedure("a restore turns authentication on if its backup has it off", async (operator) => {
   await found(operator, INSECURE);
-  await operator.run(`balsa auth add worker --endpoints ${apiOf("a")}`);
+  await operator.run(`balsa auth add worker --endpoints http://${apiOf("a")}`);
   await operator.run(`balsa backup open.backup --endpoints ${apiOf("a")}`);
   await operator.stop("abc");
   await secure(operator);
