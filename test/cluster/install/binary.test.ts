@@ -163,12 +163,14 @@ test.skipIf(!canIsolate).each(["", "production", "test", "staging"])(
   (NODE_ENV) => {
     const cwd = mkdtempSync(join(root, "data/env-"));
     const modes = ["", ".development", ".production", ".test", ".staging"];
+    const marks = Array.from({ length: 2 * modes.length }, (_, at) => `\${F${at}:-_}`).join("");
     for (const [index, suffix] of modes.flatMap((mode) => [mode, `${mode}.local`]).entries()) {
       // A setting in a file that this mode skips is an error.
       const isSkipped = NODE_ENV === "test" ? suffix === ".local" : suffix.startsWith(".staging");
       if (isSkipped) continue;
-      // The warnings about unknown settings name the loaded files, and the error quotes the value.
-      const lines = [`BALSA_F${index}=1`, `OWN=f${index}`, "BALSA_LOG_LEVEL=$OWN-$GIVEN-\\$x"];
+      // The error quotes the value, which names the loaded files.
+      const loaded = `$OWN-$GIVEN-\\$x-${marks}`;
+      const lines = [`F${index}=${index}`, `OWN=f${index}`, `BALSA_LOG_LEVEL=${loaded}`];
       writeFileSync(join(cwd, `.env${suffix}`), lines.join("\r\n"));
     }
     const env = { PATH: process.env.PATH, NODE_ENV, GIVEN: "given" };
@@ -176,7 +178,7 @@ test.skipIf(!canIsolate).each(["", "production", "test", "staging"])(
     const [binary, source] = [join(root, "balsa"), LAUNCHER].map((file) =>
       Bun.spawnSync([file, ...args], { cwd, env, timeout: EVENT_MS_MAX }).stderr.toString(),
     );
-    expect(source).toMatch(/f\d-given-\$x/);
+    expect(source).toMatch(/f\d-given-\$x-0[\d_]{9} /);
     expect(binary).toBe(source);
   },
 );
