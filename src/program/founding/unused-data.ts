@@ -1,4 +1,4 @@
-/** Keeps a node that runs alone from starting empty beside data that it would not use. */
+/** Keeps a node from starting empty beside a single node's data or a backup. */
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
 import { StartupError } from "../../model/errors";
