@@ -52,3 +52,28 @@ test("Keyv 6 emits each failure once, and throws it if nothing listens", async (
   expect(await Promise.all(results)).toEqual([undefined, [undefined], false, [false]]);
   expect(errors).toBe(4);
 });
+
+test("Keyv 6 without a namespace neither lists nor clears another cache", async () => {
+  await using balsa = await startBalsa();
+  const open = (options) => new Keyv6(new KeyvBalsa({ client: balsa.client }), options);
+  const [pages, sessions] = [open(), open({ namespace: "sessions" })];
+  await pages.set("post:1", "text");
+  expect(await Array.fromAsync(pages.iterator())).toEqual([["post:1", "text"]]);
+  await pages.clear();
+  expect(await balsa.client.count("keyv/")).toBe(0);
+  await Promise.all([pages.set("home", "text"), sessions.set("ann", "secret")]);
+  await expect(pages.iterator().next()).rejects.toThrow("keyv/sessions::");
+  await expect(pages.clear()).rejects.toThrow("give this cache a namespace");
+  expect(await balsa.client.count("keyv/")).toBe(2);
+});
+
+test("Keyv 6 keeps a namespace whose first entry arrives during a clear", async () => {
+  await using balsa = await startBalsa();
+  const client = balsa.createClient();
+  const pages = new Keyv6(new KeyvBalsa({ client }));
+  await pages.setMany(Array.from({ length: 130 }, (_, at) => ({ key: `${at}`, value: at })));
+  const txn = client.txn.bind(client);
+  client.txn = (body) => balsa.client.set("keyv/sessions::ann", "secret").then(() => txn(body));
+  await pages.clear();
+  expect(await Array.fromAsync(client.list(), ({ key }) => key)).toEqual(["keyv/sessions::ann"]);
+});
