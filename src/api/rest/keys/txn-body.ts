@@ -7,6 +7,7 @@ import { splitJson } from "../../../base/json/parts";
 import { invalidRequest, RequestError } from "../../../model/errors";
 import { LIST_ITEMS_MAX, TXN_DEPTH_MAX } from "../../../model/limits";
 import type { OperationName } from "../../../model/operation-kinds";
+import { describeUnorderedBound } from "../../../model/ordered-values";
 import type { JsonTree, StrictJson } from "../../../model/strict-json";
 import {
   type Compare,
@@ -196,11 +197,17 @@ function readCondition(part: BodyNode): readonly Compare[] {
     const parsed = body[name];
     if (parsed === undefined) continue;
     const inner = { parsed: parsed as JsonTree, text: texts.get(name) ?? "", path: part.path };
+    if (name !== "ne") checkBound(inner, name);
     compares.push(...comparisons(inner, RELATION_OF[name], span));
   }
   if (compares.length > 0) return compares;
   const known = ["exists", "value", ...Object.keys(TARGET_OF), "lease"].join(", ");
   throw invalidRequest(`${part.path}: a condition compares one of ${known}`);
+}
+
+function checkBound(part: BodyNode, relation: "gt" | "lt"): void {
+  const problem = describeUnorderedBound(relation, fieldSources(part).get("value") ?? "null");
+  if (problem !== null) throw invalidRequest(`${part.path}: ${problem}`);
 }
 
 function* comparisons(part: BodyNode, relation: Relation, span: KeySpan): Generator<Compare> {

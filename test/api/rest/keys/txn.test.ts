@@ -162,6 +162,33 @@ describe("a condition", () => {
   }
 });
 
+test.each([
+  ['"gt":{"value":50}', 400],
+  ['"lt":{"value":-1}', 400],
+  ['"gt":{"value":-0}', 400],
+  ['"lt":{"value":1.0}', 400],
+  ['"gt":{"value":{"at":[5]}}', 400],
+  ['"gt":{"value":0.0}', 200],
+  ['"lt":{"value":1}', 200],
+  ['"gt":{"value":"50"}', 200],
+  ['"ne":{"value":50}', 200],
+])("the bound %s gets %i, alone and in a batch", async (bound, status) => {
+  const { api } = await filled();
+  const post = async (path: string, body: string) => {
+    const headers = {
+      "content-type": path === "batch" ? "application/x-ndjson" : "application/json",
+    };
+    return api.handle(
+      new Request(`http://localhost/v1/${path}`, { method: "POST", headers, body }),
+    );
+  };
+  const txn = `{"then":[{"if":[{"key":"a",${bound}}]}]}`;
+  const alone = await post("txn", txn);
+  const line = JSON.parse(await (await post("batch", `{"txn":${txn}}\n`)).text());
+  expect([alone.status, line.status]).toEqual([status, status]);
+  expect((await alone.text()).includes("orders values as text")).toBe(status === 400);
+});
+
 test("the OpenAPI schema of a transaction accepts the same bodies as the route", () => {
   const then = [
     { set: "a", value: 1 },
