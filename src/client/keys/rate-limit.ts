@@ -3,6 +3,15 @@
  * The increment that creates the counter also gives it its TTL, so no failure can separate the two.
  * Only another call, such as `set`, can store a counter without a TTL. The next `rateLimit` sees
  * that in its result, and adds the TTL before it returns.
+ *
+ * Calls on one key can have different windows, as while a limit changes. The key's counter counts
+ * all of them for the longest window, and no call shortens it:
+ *
+ * - A call with a shorter window also counts in keys of its own; see `countInShorterWindow`.
+ * - A call with a longer window extends a counter that its client started; see `extend`.
+ *
+ * Neither applies unless the counter's version equals its count. Otherwise a program has written
+ * it, as `touch` does for a ban, and its TTL holds for every call.
  */
 import type { IdempotentOptions } from "../arguments/options";
 import { formatTtl } from "../arguments/ttl";
@@ -38,6 +47,22 @@ interface Counted {
   readonly item: KeyValue | null;
 }
 
+/** The calls in a window so far, and its remaining time. */
+interface Window {
+  readonly count: number;
+  readonly leftMs: number;
+}
+
+/** A window that is computed, such as the time until midnight, differs slightly between calls. */
+const SAME_WINDOW_RATIO_MAX = 1.01;
+/** Two limits on one key count each request twice, which covers a window up to twice as long. */
+const UNEXTENDED_RATIO_MAX = 2;
+
+/** A client remembers the windows of this many counters that it has started. */
+export const STARTED_COUNTERS_MAX = 1_024;
+/** For each client, the length of those windows by `create_revision`, oldest first. */
+const startedWindows = new WeakMap<KeyCalls, Map<number, number>>();
+
 /** One call of `rateLimit` on a full key. */
 export class RateLimitCall {
   private readonly ttl: string;
@@ -65,18 +90,81 @@ export class RateLimitCall {
     const { key, options, ttl } = this;
     const results = await this.write([{ increment: key, ttl }, { get: key }], options);
     try {
-      const { count, item } =
+      const { count, leftMs } = await this.windowOf(
         results === null
           ? await this.countAgain()
-          : { count: results[0]?.value as number, item: results[1]?.item ?? null };
-      const ttlMs = item === null ? 0 : (item.expires_in_ms ?? (await this.addTtl(item)));
+          : { count: results[0]?.value as number, item: results[1]?.item ?? null },
+      );
       // An expired counter counts until the leader deletes it. 0 would invite an immediate retry.
-      const resetMs = Math.max(1, ttlMs);
+      const resetMs = Math.max(1, leftMs);
       const { limit } = options;
       return { allowed: count <= limit, remaining: Math.max(0, limit - count), resetMs };
     } catch (error) {
       throw afterCounting(error);
     }
+  }
+
+  private async windowOf({ count, item }: Counted): Promise<Window> {
+    if (item === null) return { count, leftMs: 0 };
+    const leftMs = item.expires_in_ms;
+    if (leftMs === undefined) return { count, leftMs: await this.addTtl(item) };
+    if (item.version !== count) return { count, leftMs };
+    if (leftMs > Math.ceil(this.options.windowMs) * SAME_WINDOW_RATIO_MAX) {
+      return this.countInShorterWindow(item, { count, leftMs });
+    }
+    return { count, leftMs: this.takeOverWindow(item) ? await this.extend(item) : leftMs };
+  }
+
+  /**
+   * Counts in a window of this call's length, within the `longer` one. Its keys are named after the
+   * counter's `create_revision`, so deleting the counter resets them too. The first such window
+   * inherits the whole count, because all of those calls may have been recent. The second key
+   * outlasts it, and so tells it from the later ones.
+   */
+  private async countInShorterWindow(counter: KeyValue, longer: Window): Promise<Window> {
+    const { key, ttl } = this;
+    const own = `${key}#${counter.create_revision}/${ttl}`;
+    const first = `${own}/first`;
+    const then = [
+      { increment: own, ttl },
+      { increment: first, ttlMs: longer.leftMs },
+      { get: own },
+      { get: first },
+    ];
+    const results = await this.write(then, this.remainingBounds());
+    const item = results?.[2]?.item;
+    // The result of a retry was compacted. The longer window has at least as many calls.
+    if (!item) return { count: longer.count, leftMs: Math.ceil(this.options.windowMs) };
+    const isFirst = item.create_revision === results?.[3]?.item?.create_revision;
+    return { count: isFirst ? longer.count : Number(item.value), leftMs: item.expires_in_ms ?? 0 };
+  }
+
+  /**
+   * Remembers a counter that this call has started. Returns true, once, for one that this client
+   * has started with a shorter window. Its remaining time alone does not show that.
+   */
+  private takeOverWindow({ create_revision, version }: KeyValue): boolean {
+    const { windowMs } = this.options;
+    const started = startedWindows.get(this.keyCalls) ?? new Map<number, number>();
+    if (version > 1) {
+      const isShorter =
+        (started.get(create_revision) ?? windowMs) * UNEXTENDED_RATIO_MAX < windowMs;
+      return isShorter && started.delete(create_revision);
+    }
+    startedWindows.set(this.keyCalls, started.set(create_revision, windowMs));
+    if (started.size > STARTED_COUNTERS_MAX) started.delete(started.keys().next().value ?? 0);
+    return false;
+  }
+
+  /**
+   * Gives a counter this call's window, and returns its length. The `touch` adds a version, so it
+   * looks like a ban until the increment has made the count equal again. A failure between the two
+   * therefore refuses more calls, never fewer.
+   */
+  private async extend(counter: KeyValue): Promise<number> {
+    const leftMs = await this.addTtl(counter);
+    await this.writeIfSame(counter, { increment: this.key, by: 2, ttl: this.ttl });
+    return leftMs;
   }
 
   /**
@@ -91,16 +179,20 @@ export class RateLimitCall {
     return { count: results?.[0]?.value ?? Number.POSITIVE_INFINITY, item };
   }
 
-  /**
-   * Starts a window for a counter without a TTL, and returns its length. A condition on
-   * `mod_revision` would never hold while other clients keep counting. It takes no turn, because
-   * every call that waits for the key would also find no TTL, and restart the window.
-   */
-  private async addTtl({ create_revision }: KeyValue): Promise<number> {
-    const { key, ttl } = this;
-    const txn = { if: [{ key, create_revision }], then: [{ touch: key, ttl }] };
-    await this.keyCalls.send(txnOperation(txn), isTxnAnswer, this.remainingBounds());
+  /** Starts a window for an existing counter, and returns its length. */
+  private async addTtl(counter: KeyValue): Promise<number> {
+    await this.writeIfSame(counter, { touch: this.key, ttl: this.ttl });
     return Math.ceil(this.options.windowMs);
+  }
+
+  /**
+   * A condition on `mod_revision` would never hold while other clients keep counting. The write
+   * takes no turn, because every call that waits for the key would also find no TTL, and restart
+   * the window.
+   */
+  private async writeIfSame({ create_revision }: KeyValue, operation: Operation): Promise<void> {
+    const txn = { if: [{ key: this.key, create_revision }], then: [operation] };
+    await this.keyCalls.send(txnOperation(txn), isTxnAnswer, this.remainingBounds());
   }
 
   private async write(

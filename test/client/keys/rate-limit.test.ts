@@ -1,6 +1,7 @@
 /** `rateLimit` counts each call once, and every counter that it has seen expires. */
 import { expect, test } from "bun:test";
 import { createClient } from "../../../src/client";
+import { STARTED_COUNTERS_MAX } from "../../../src/client/keys/rate-limit";
 import { startBalsa } from "../../../src/simulation/testing";
 import { FakeNetwork, fakeResponse, problem } from "../fake-network";
 
@@ -116,4 +117,77 @@ test("a call that an expired counter refuses still has a time to wait", async ()
   network.script(A, () => fakeResponse(200, body));
   const result = await network.settle(client.rateLimit("k", TWO_PER_MINUTE));
   expect(result).toEqual({ allowed: false, remaining: 0, resetMs: 1 });
+});
+
+const PER_SECOND = { limit: 5, windowMs: 1_000 };
+const PER_DAY = { limit: 40, windowMs: 86_400_000 };
+
+async function countAllowed(client, options, calls: number): Promise<number> {
+  const results = Array.from({ length: calls }, () => client.rateLimit("k", options));
+  return (await Promise.all(results)).filter(({ allowed }) => allowed).length;
+}
+
+test("a shorter window applies at once, and does not lift the longer one", async () => {
+  await using balsa = await startBalsa();
+  const [earlier, later] = [balsa.client, balsa.createClient()];
+  await countAllowed(earlier, PER_DAY, 3);
+  for (const allowed of [2, 5, 5, 5, 5]) {
+    expect(await countAllowed(later, PER_SECOND, 7)).toBe(allowed);
+    const { resetMs } = await later.rateLimit("k", PER_SECOND);
+    expect(resetMs).toBeWithin(1, 1_001);
+    await balsa.advance(resetMs);
+  }
+  expect(await earlier.rateLimit("k", PER_DAY)).toMatchObject({ allowed: false });
+  await balsa.advance(PER_DAY.windowMs);
+  expect(await earlier.count("")).toBe(0);
+});
+
+test("a ban and a reset also apply to a shorter window", async () => {
+  await using balsa = await startBalsa();
+  const { client } = balsa;
+  await countAllowed(client, PER_DAY, 1);
+  expect(await countAllowed(client, PER_SECOND, 9)).toBe(4);
+  await client.delete("k");
+  await countAllowed(client, PER_DAY, 1);
+  expect(await countAllowed(client, PER_SECOND, 9)).toBe(4);
+  await client.touch("k", { ttlMs: 3_600_000 });
+  await balsa.advance(5_000);
+  const { allowed, resetMs } = await client.rateLimit("k", PER_SECOND);
+  expect([allowed, resetMs > 3_000_000]).toEqual([false, true]);
+});
+
+test.each([
+  ["shorter", [PER_SECOND, PER_DAY]],
+  ["longer", [PER_DAY, PER_SECOND]],
+])("two limits on one key both hold if the %s one comes first", async (_, limits) => {
+  await using balsa = await startBalsa();
+  const clients = [balsa.client, balsa.createClient()];
+  let passed = 0;
+  for (let request = 0; request < 60; request++) {
+    const results = [];
+    for (const limit of limits) results.push(await clients[request % 2].rateLimit("k", limit));
+    if (results.every(({ allowed }) => allowed)) passed++;
+    await balsa.advance(1_500);
+  }
+  // Both calls count, and so does the extension of the shorter window.
+  expect(passed).toBe(limits[0] === PER_DAY ? 20 : 19);
+});
+
+test("windows that differ with each call share one limit", async () => {
+  await using balsa = await startBalsa();
+  let passed = 0;
+  for (let call = 0; call < 20; call++) {
+    passed += await countAllowed(balsa.client, { limit: 5, windowMs: 60_000 - call * 100 }, 1);
+  }
+  expect(passed).toBe(5);
+});
+
+test("a client forgets the oldest counters that it has started", async () => {
+  await using balsa = await startBalsa();
+  const { client } = balsa;
+  const keys = Array.from({ length: STARTED_COUNTERS_MAX + 1 }, (_, at) => `calls/${at}`);
+  await client.rateLimit(keys[0], TWO_PER_MINUTE);
+  await Promise.all(keys.slice(1).map((key) => client.rateLimit(key, TWO_PER_MINUTE)));
+  const isExtended = async (key: string) => (await client.rateLimit(key, PER_DAY)).resetMs > 60_000;
+  expect([await isExtended(keys[0]), await isExtended(keys[1])]).toEqual([false, true]);
 });
