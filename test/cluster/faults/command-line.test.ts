@@ -57,7 +57,7 @@ test("without a quorum, the CLI exits 1 if nothing happened and 4 if unknown", (
     expect(why.code).toBe(0);
     expect(why.out).toContain("2 voters needed, 1 reachable");
     survivor.signal("SIGSTOP");
-    const unknown = await run(cluster, "set", "name", "y", "--timeout", "1s");
+    const unknown = await run(cluster, "set", "name", "y", "--as", "text", "--timeout", "1s");
     survivor.signal("SIGCONT");
     expect(unknown.code).toBe(4);
     expect(unknown.err).toContain("--idempotency-key");

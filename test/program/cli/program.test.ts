@@ -53,7 +53,7 @@ describe("endpoints", () => {
     cli.network.script(A, "refused");
     cli.network.script(B, "frozen");
     expect((await cli.run(["set", "name", "x"])).code).toBe(0);
-    expect(cli.network.requests.map((line) => line.split(" ")[0])).toEqual([A, B, C]);
+    expect(cli.network.requests.map((line) => line.split(" ")[0])).toEqual([A, B, C, C]);
   });
 });
 
@@ -88,7 +88,7 @@ describe("exit codes", () => {
   test("4 for an unknown write outcome, with retry instructions", async () => {
     const cli = new TestCli();
     for (const endpoint of [A, B, C]) cli.network.script(endpoint, "answer lost");
-    const lost = await cli.run(["set", "a", "b", "--timeout", "1s"]);
+    const lost = await cli.run(["set", "a", "b", "--as", "text", "--timeout", "1s"]);
     expect(lost.code).toBe(4);
     expect(lost.err).toEndWith(
       "whether it was applied is unknown: the same command with --idempotency-key key-1 is a " +
