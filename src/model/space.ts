@@ -2,7 +2,12 @@
  * What a command may do while space is short. Each command has one effect, from the `space` column
  * in `request-kinds.ts`. Full disks, the memory quota and the alarms all decide by that effect.
  */
-export type SpaceEffect = "stores" | "deletes" | "opensSession" | "maintains" | "changesAccess";
+
+import type { Txn } from "./txn";
+import { summarize } from "./txn-summary";
+
+export type SpaceEffect =
+  "stores" | "rewrites" | "deletes" | "opensSession" | "maintains" | "changesAccess";
 
 export interface SpaceRules {
   /** Whether it may use a disk's reserve. */
@@ -23,6 +28,8 @@ const ALWAYS_ALLOWED = {
 export const SPACE_RULES: { readonly [Effect in SpaceEffect]: SpaceRules } = {
   /** Adds or overwrites. An overwrite needs disk space, but its memory is freed by compaction. */
   stores: { onFullDisk: false, quota: "data", underNoSpaceAlarm: false, underCorruptAlarm: false },
+  /** A retry needs this to take a lock. It carries no value, and succeeds once for each key. */
+  rewrites: { onFullDisk: true, quota: "data", underNoSpaceAlarm: false, underCorruptAlarm: false },
   deletes: { ...ALWAYS_ALLOWED, quota: "delete", underCorruptAlarm: false },
   /** Deletes in a session retain less than deletes with ordinary idempotency keys. */
   opensSession: { ...ALWAYS_ALLOWED, quota: "session" },
@@ -31,3 +38,23 @@ export const SPACE_RULES: { readonly [Effect in SpaceEffect]: SpaceRules } = {
   /** Revoking a leaked secret can require adding an account first, so every change is allowed. */
   changesAccess: { ...ALWAYS_ALLOWED, quota: "exempt" },
 };
+
+export function spaceEffectOfTxn(txn: Txn): SpaceEffect {
+  if (summarize(txn).onlyDeletes) return "deletes";
+  return isFirstRewrite(txn) ? "rewrites" : "stores";
+}
+
+/** Whether the transaction only raises the version of one key from 1 to 2. */
+function isFirstRewrite({ compares, failure, success }: Txn): boolean {
+  const [put] = success;
+  if (put?.op !== "put" || success.length + failure.length > 1) return false;
+  if (put.value !== null || put.lease !== null || put.ttl !== undefined) return false;
+  return compares.some(
+    ({ end, key, operand, relation, target }) =>
+      key === put.key &&
+      end === null &&
+      target === "version" &&
+      relation === "equal" &&
+      operand === 1,
+  );
+}

@@ -1,6 +1,10 @@
 import type { Seeded } from "../../../src/simulation/runtime/seeded";
 import { type ActionKind, drawTarget, type Target } from "../scenario";
-import { holdAfterRetries, type RetryingContenderOptions } from "../workloads/retrying-contenders";
+import {
+  holdAfterRetries,
+  RETRIED_CALLS,
+  type RetryingContenderOptions,
+} from "../workloads/retrying-contenders";
 import { holdWithStalls, type StalledHolderOptions } from "../workloads/stalled-holders";
 
 type Contender = { readonly node: Target; readonly name: string; readonly afterMs: number } & (
@@ -17,7 +21,7 @@ const drawStalled = (random: Seeded): StalledHolderOptions => ({
 });
 
 const drawRetrying = (random: Seeded): RetryingContenderOptions => ({
-  call: random.pick(["Lock", "Campaign", "POST", "POST with a key"]),
+  call: random.pick(RETRIED_CALLS),
   pauseAfterMs: Math.round(random.exponential(random.pick([5, 40, 200]))),
   pauseMs: random.pick([300, 1000, 2000]),
   holdMs: random.pick([300, 1500]),

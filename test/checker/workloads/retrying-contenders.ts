@@ -9,8 +9,17 @@ import type { HeldEntry } from "./held-locks";
 import { keyBytes, keyOfEtcd } from "./key-apis";
 import { ADMIN_TOKEN } from "./programs";
 
+export const RETRIED_CALLS = [
+  "Lock",
+  "Campaign",
+  "POST",
+  "POST with a key",
+  "POST with a key in retries",
+  "POST with a TTL",
+] as const;
+
 export interface RetryingContenderOptions {
-  readonly call: "Lock" | "Campaign" | "POST" | "POST with a key";
+  readonly call: (typeof RETRIED_CALLS)[number];
   /** The time from the first request to the pause of its node. */
   readonly pauseAfterMs: number;
   readonly pauseMs: number;
@@ -22,6 +31,7 @@ interface Attempt {
   readonly lease: bigint;
   readonly node: SimulatedNode;
   readonly timeoutMs: number;
+  readonly isRetry: boolean;
 }
 
 const TTL_MS = 4000;
@@ -41,15 +51,17 @@ export async function holdAfterRetries(
   const otherNode = () => host.random.pick(others.length > 0 ? others : [first]);
   const session = await leaseHolders.openSession(host, otherNode(), TTL_MS);
   if (session === null) return;
-  const request = (node: SimulatedNode, timeoutMs: number) =>
-    REQUESTS[call](host, { name, lease: session.id, node, timeoutMs }).catch(programs.tolerate);
+  const request = (node: SimulatedNode, timeoutMs: number, isRetry: boolean) =>
+    REQUESTS[call](host, { name, lease: session.id, node, timeoutMs, isRetry }).catch(
+      programs.tolerate,
+    );
   run.later(pauseAfterMs, () => {
     first.pause();
     run.later(pauseMs, () => first.resume());
   });
-  let held = await request(first, pauseAfterMs + PAUSED_TIMEOUT_MS);
+  let held = await request(first, pauseAfterMs + PAUSED_TIMEOUT_MS, false);
   for (let count = 1; held === null && count < ATTEMPTS; count++) {
-    held = await request(otherNode(), RETRY_TIMEOUT_MS);
+    held = await request(otherNode(), RETRY_TIMEOUT_MS, true);
   }
   if (held !== null) {
     const release = heldLocks.hold(held);
@@ -76,14 +88,21 @@ const REQUESTS: Readonly<Record<RetryingContenderOptions["call"], Request>> = {
     return leader && { key: keyOfEtcd(leader.key), token: leader.rev - 1 };
   },
   POST: (host, attempt) => post(host, attempt, {}),
-  "POST with a key": (host, attempt) => post(host, attempt, { "idempotency-key": host.name }),
+  "POST with a key": (host, attempt) => post(host, attempt, keyOf(host)),
+  "POST with a key in retries": (host, attempt) =>
+    post(host, attempt, attempt.isRetry ? keyOf(host) : {}),
+  // The attempts share a lease that the node grants. Its holder lets it expire.
+  "POST with a TTL": (host, attempt) => post(host, attempt, keyOf(host), { ttl: `${TTL_MS}ms` }),
 };
+
+const keyOf = ({ name }: ClientHost) => ({ "idempotency-key": name });
 
 /** The node's wait can end before or after the client gives up. */
 async function post(
   host: ClientHost,
   { lease, name, node, timeoutMs }: Attempt,
   headers: Readonly<Record<string, string>>,
+  body: object = { lease: `${lease}` },
 ): Promise<HeldEntry | null> {
   const { after, fetch } = host.surroundings;
   const waitMs = host.random.pick([300, 10_000]);
@@ -93,7 +112,7 @@ async function post(
     const response = await fetch(`${endpointOf(node)}/v1/locks/${name}?wait=${waitMs}ms`, {
       method: "POST",
       headers: { ...headers, authorization: `Bearer ${ADMIN_TOKEN}` },
-      body: JSON.stringify({ lease: `${lease}` }),
+      body: JSON.stringify(body),
       signal: timeout.signal,
     });
     if (response.status === 400) throw new Error(await response.text());

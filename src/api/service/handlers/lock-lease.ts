@@ -7,7 +7,8 @@
  * | a TTL            | granted by this request  | this request                      |
  * | a lease ID       | the client's own         | the client                        |
  *
- * The client's own lease may have expired, so the request checks it once, and learns its TTL.
+ * The client's own lease may have expired, so the request checks it once, and learns its TTL. It
+ * also checks a lease granted under an idempotency key, which may be that of an earlier attempt.
  * `LockAttempt` calls `checkBeforeEntry` and then `checkAlongsideEntry`, and one of them does that:
  *
  * | the request                         | check                                              |
@@ -81,7 +82,7 @@ export class LockLease {
   }
 
   async checkAlongsideEntry(): Promise<void> {
-    const isChecked = this.#ttlMs !== null;
+    const isChecked = this.isGranted ? this.#request.idempotencyKey === null : this.#ttlMs !== null;
     if (isChecked) return;
     try {
       await this.renew({ isUrgent: true });

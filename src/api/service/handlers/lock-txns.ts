@@ -69,10 +69,10 @@ export function createTxn(
 
 /**
  * Raises the version of the entry, and keeps its value, its lease and its token. A retry does this
- * when it takes the lock, so that the first attempt's `deleteUnchangedTxn` fails.
+ * so that the first attempt's `deleteUnchangedTxn` fails. Full disks accept it; see `space.ts`.
  */
 export const rewriteTxn = ({ key, token }: LockEntry, lease: LeaseId): Txn => ({
-  compares: [equals(key, "create", token), equals(key, "lease", lease)],
+  compares: [equals(key, "create", token), equals(key, "lease", lease), equals(key, "version", 1)],
   success: [{ op: "put", key, value: null, lease: null, wantsPrevious: false }],
   failure: [],
 });
