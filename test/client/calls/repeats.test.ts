@@ -2,7 +2,12 @@
 import { describe, expect, test } from "bun:test";
 import { rejectionError } from "../../../src/api/service/rejections";
 import { createClient } from "../../../src/client";
-import { REPEAT_MS_MAX, Repeats, UNKNOWN_NAMES_MIN } from "../../../src/client/calls/repeats";
+import {
+  REPEAT_MS_MAX,
+  Repeats,
+  UNKNOWN_NAMES_MIN,
+  UNKNOWN_REPEAT_MS_MIN,
+} from "../../../src/client/calls/repeats";
 import { unsentError } from "../../../src/client/http/error-mapping";
 import { BalsaError } from "../../../src/client/model/errors";
 import { FakeNetwork, fakeResponse, problem } from "../fake-network";
@@ -118,6 +123,30 @@ test.each([
   expect((await repeatedSet(refusal(status, code))).outcome).toBe(null);
 });
 
+describe("a repeat that stays unknown", () => {
+  async function durationOf(behaviour, options = {}) {
+    const { client, fail, network } = world();
+    const { idempotencyKey } = await fail("request lost", () => client.set("k", 1));
+    const startMs = network.surroundings.nowMs();
+    const repeat = () => client.set("k", 1, { ...options, idempotencyKey });
+    expect((await fail(behaviour, repeat)).outcome).toBe("unknown");
+    return network.surroundings.nowMs() - startMs;
+  }
+
+  test.each([
+    ["a full quota", refusal(507, "out_of_space")],
+    ["a denial", refusal(403, "forbidden")],
+    ["an expired session", refusal(409, "session_expired")],
+    ["another server", () => new Response("<html>")],
+  ])("is paced after %s", async (_, behaviour) => {
+    expect(await durationOf(behaviour)).toBe(UNKNOWN_REPEAT_MS_MIN);
+  });
+
+  test("ends within its timeout", async () => {
+    expect(await durationOf(refusal(403, "forbidden"), { timeoutMs: 50 })).toBe(50);
+  });
+});
+
 test("overlapping calls that are all refused end as not applied", async () => {
   const { client, network } = world();
   network.script(A, refusal(401, "unauthenticated"));
@@ -229,7 +258,11 @@ test.each([
 describe("the bound on remembered keys", () => {
   function stage() {
     const clock = { nowMs: 0 };
-    const repeats = new Repeats({ nowMs: () => clock.nowMs });
+    const after = (_, callback) => {
+      queueMicrotask(callback);
+      return () => {};
+    };
+    const repeats = new Repeats({ nowMs: () => clock.nowMs, after });
     const error = new BalsaError("timeout", { outcome: "unknown" });
     let count = 0;
     const report = (more: number) => {
