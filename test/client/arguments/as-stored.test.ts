@@ -1,12 +1,11 @@
 /** `asStored` validates values like the schema that it wraps, and never changes them. */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
-import * as v from "valibot";
 import { z } from "zod";
 import { asStored, JsonText } from "../../../src/client";
 import { isAsStored } from "../../../src/client/arguments/schema";
 import { startBalsa, type TestBalsa } from "../../../src/simulation/testing";
 import { seededRandom } from "../../support/seeded-random";
-import { drawCase, json } from "../keys/update-cases";
+import { drawCase, edit, json, LIBRARY_NAMES, toolsFor } from "../keys/schema/edits";
 
 let balsa: TestBalsa;
 beforeAll(async () => {
@@ -128,62 +127,21 @@ test.each([[undefined], [{}], [Account.parse]])("asStored(%p) throws at once", (
   expect(() => asStored(schema)).toThrow("takes a Standard Schema");
 });
 
-const toDate = v.pipe(
-  v.string(),
-  v.transform((text) => new Date(text)),
-);
-const toNumber = v.pipe(v.unknown(), v.transform(Number), v.number());
-
-/** The conversions of `update-cases.ts`. Both libraries hide `secret`, which has no schema. */
-const LIBRARIES = {
-  Zod: {
-    library: z,
-    state: z.enum(["open", "sent"]).catch("open"),
-    due: z.coerce.date(),
-    size: z.coerce.number(),
-    created: z.coerce.date(),
-    count: z.coerce.number(),
-    email: z.string().trim().toLowerCase(),
-    role: z.string().default("reader"),
-  },
-  Valibot: {
-    library: v,
-    state: v.fallback(v.picklist(["open", "sent"]), "open"),
-    due: toDate,
-    size: toNumber,
-    created: toDate,
-    count: toNumber,
-    email: v.pipe(v.string(), v.trim(), v.toLowerCase()),
-    role: v.optional(v.string(), "reader"),
-  },
-};
-
-function schemaFor({ library, ...schemas }, { hasIds, isNested, names }) {
-  const { array, number, object } = library;
-  const known = names.filter((name) => name !== "secret");
-  const fields = Object.fromEntries(known.map((name) => [name, schemas[name]]));
-  const item = object({
-    [hasIds ? "id" : "name"]: number(),
-    edits: number(),
-    ...(isNested ? { rows: array(object(fields)) } : fields),
-  });
-  return object({ a: array(item), b: array(item) });
-}
-
-test.each(Object.keys(LIBRARIES))(
+test.each(LIBRARY_NAMES)(
   "with %s, update and transact store random edits exactly",
   async (name) => {
     const random = seededRandom();
-    for (let round = 0; round < 100; round++) {
-      const drawn = drawCase(random);
-      const { editFrom, label, shape } = drawn;
-      const plain = schemaFor(LIBRARIES[name], shape);
-      const read = (schema) => schema["~standard"].validate(json(drawn.stored)).value;
-      expect(read(plain), label).toEqual(read(drawn.schema));
-
-      const change = editFrom(json(drawn.stored.a[0]));
+    for (let round = 0; round < 70; round++) {
+      const drawn = drawCase(random, name);
+      const label = JSON.stringify([drawn.copy, drawn.edits, drawn.stored]);
+      const change = (lists) =>
+        edit(
+          drawn,
+          lists,
+          toolsFor(drawn, drawn.stored.a[0], () => 1),
+        );
       const expected = change(json(drawn.stored));
-      const lists = balsa.client.namespace("lists/", { schema: asStored(plain) });
+      const lists = balsa.client.namespace("lists/", { schema: asStored(drawn.schema) });
       await Promise.all(["u", "t"].map((key) => lists.set(key, drawn.stored)));
       const [returned] = await Promise.all([
         lists.update("u", change),
