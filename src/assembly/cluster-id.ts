@@ -7,19 +7,19 @@ const ID_BYTES = 16;
 
 /**
  * Returns the first 128 bits of the SHA-256 of the token, the sorted founding members and the
- * checksum of the restored backup, if any. Named founders include their disk IDs, so no two
- * foundings have the same ID.
+ * `origin`, if any: the checksum of the restored backup, or a founding seed. Named founders need no
+ * seed, because they include their disk IDs.
  */
 export function deriveClusterId(
   token: string,
   founders: readonly Member[],
-  backup: number | null = null,
+  origin: number | null = null,
 ): ClusterId {
   const members = founders
     .map(({ diskId, id, peerAddress }) => `${id}=${peerAddress}${diskId ? `/${diskId}` : ""}`)
     .sort();
   const hash = createSha256();
-  hash.update(utf8Bytes(JSON.stringify([token, members, ...(backup === null ? [] : [backup])])));
+  hash.update(utf8Bytes(JSON.stringify([token, members, ...(origin === null ? [] : [origin])])));
   const bytes = [...hash.digest().subarray(0, ID_BYTES)];
   return clusterId(bytes.map((byte) => byte.toString(16).padStart(2, "0")).join(""));
 }

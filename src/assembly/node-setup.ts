@@ -25,6 +25,8 @@ export interface JoinInfo {
   readonly peerAddress: Address;
   /** Set if the cluster has already bound this node to a disk ID. */
   readonly diskId?: DiskId;
+  /** Set if this node is a founder, and `clusterId` has a random input. */
+  readonly foundingSeed?: number;
 }
 
 type PassedToNode = "apiAddress" | "backups" | "compaction" | "etcdUrl" | "history" | "limits";

@@ -80,6 +80,17 @@ describe.each([
     await expect(next).rejects.toMatchObject({ code: "wrong_cluster" });
   });
 
+  test("a plain watch throws the same if the new cluster is behind its revision", async () => {
+    const scene = await begin();
+    for (const value of [1, 2, 3]) await scene.old.direct.set("a", value);
+    const watch = scene.client.watch({ key: "a", progress: true });
+    await scene.network.settle(watch.next());
+    scene.restore();
+    await adopt(scene);
+    const next = scene.network.settle(watch.next());
+    await expect(next).rejects.toMatchObject({ code: "wrong_cluster" });
+  });
+
   test("a registration sets its last value, even if its lease is in the backup", async () => {
     const { client, network, old, restore, restored } = await begin();
     const registration = await network.settle(client.register("web/1", "backed up"));

@@ -3,6 +3,7 @@
 import { type StandardSchema, validatedItem } from "../arguments/schema";
 import type { Calls } from "../calls/calls";
 import { clientError, contextWithoutAttempt, invalidRequestError } from "../http/error-mapping";
+import { isClientError } from "../model/errors";
 import { WATCH_SPANS_MAX } from "../model/limits";
 import type { WatchedChange } from "../model/responses";
 import { isWatchEvent, isWatchProgress } from "../model/responses";
@@ -37,7 +38,7 @@ export interface WatchOptions extends ReconnectOptions {
 
 /**
  * Yields revisions until the signal is aborted. Throws `compacted` if the next changes are no
- * longer retained, `wrong_cluster` after a restore, and any error that prevents the start.
+ * longer retained, `wrong_cluster` after a restore or a reset, and any error at the start.
  * `clusterId` is the cluster that `from` refers to, if known.
  */
 export async function* watch(
@@ -46,7 +47,7 @@ export async function* watch(
   clusterId: string | null = null,
 ): AsyncGenerator<WatchedRevision, void, undefined> {
   const cursor: WatchCursor = { clusterId, next: options.from ?? null };
-  yield* readWithReconnect(calls, options, {
+  const revisions = readWithReconnect(calls, options, {
     hasTopic: true,
     isBoundToCluster: true,
     read: (stream) => readRevisions(calls, stream, cursor, options.progress === true),
@@ -56,6 +57,21 @@ export async function* watch(
       mustShare: options.mustShare === true,
     }),
   });
+  try {
+    yield* revisions;
+  } catch (error) {
+    // A new cluster can reject a revision of the old one with any code.
+    if (isClientError(error)) assertSameCluster(calls, cursor, error.facts.endpoint ?? "");
+    throw error;
+  }
+}
+
+/** Throws `wrong_cluster` if any call of this client has moved on to another cluster. */
+function assertSameCluster({ cluster }: Calls, { clusterId }: WatchCursor, endpoint: string): void {
+  if (!cluster.isReplaced(clusterId)) return;
+  const detail = `cluster ${cluster.id} has replaced cluster ${clusterId}`;
+  const facts = { detail, outcome: null, retryable: false };
+  throw clientError("wrong_cluster", contextWithoutAttempt(endpoint), facts);
 }
 
 interface WatchCursor {
@@ -74,12 +90,7 @@ async function* readRevisions(
   /** Buffers an incomplete revision, because another node would resend it from the start. */
   const parts: WatchedChange[] = [];
   try {
-    // Another call of this client may have moved on to a restored cluster in the meantime.
-    if (calls.cluster.isReplaced(cursor.clusterId)) {
-      const detail = `cluster ${calls.cluster.id} has replaced cluster ${cursor.clusterId}`;
-      const facts = { detail, outcome: null, retryable: false };
-      throw clientError("wrong_cluster", contextWithoutAttempt(stream.endpoint), facts);
-    }
+    assertSameCluster(calls, cursor, stream.endpoint);
     cursor.clusterId = calls.cluster.id;
     for await (const { data, event } of stream.events()) {
       const payload = calls.readJson(data);

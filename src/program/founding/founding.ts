@@ -12,11 +12,13 @@ export interface Founder {
   readonly nodeId: NodeId;
   /** The member limit applies only on the first start, so that larger old clusters still run. */
   readonly isFirstStart: boolean;
+  /** See `founding-seed.ts`. */
+  readonly seed?: number | null;
 }
 
 /** Throws `bad_flag` if there are too many founding members. */
 export function createFounderJoinInfo(founder: Founder): JoinInfo {
-  const { clusterToken, founders, isFirstStart, nodeId } = founder;
+  const { clusterToken, founders, isFirstStart, nodeId, seed = null } = founder;
   const own = founders.find(({ id }) => id === nodeId);
   assert(own !== undefined, "a founder is among the founders");
   if (isFirstStart && founders.length > MEMBERS_MAX) {
@@ -24,7 +26,8 @@ export function createFounderJoinInfo(founder: Founder): JoinInfo {
     throw badFlag(`${what} ${MEMBERS_MAX} members`);
   }
   return {
-    clusterId: deriveClusterId(clusterToken, founders),
+    clusterId: deriveClusterId(clusterToken, founders, seed),
+    ...(seed !== null && { foundingSeed: seed }),
     founders: initialConfiguration(founders),
     peerAddress: own.peerAddress,
   };

@@ -1,6 +1,5 @@
 /** Decides which cluster a node with `--id` founds or joins. */
 import type { Logger } from "../../actors/runtime/logger";
-import { deriveClusterId } from "../../assembly/cluster-id";
 import type { JoinInfo } from "../../assembly/node-setup";
 import { assert } from "../../base/assert";
 import { peerOf } from "../../model/enrollment";
@@ -14,6 +13,7 @@ import { readJoinToken } from "../config/exposure-config";
 import { createLister } from "../founding/earlier-cluster";
 import { awaitSafeFounding } from "../founding/empty-founder";
 import { createFounderJoinInfo } from "../founding/founding";
+import { drawSeed } from "../founding/founding-seed";
 import { awaitMembership, fetchMembers } from "../founding/join";
 import { checkS3Access } from "../recovery/backups";
 import { tcpProbe } from "../recovery/live-members";
@@ -23,6 +23,8 @@ interface JoinDependencies {
   readonly certificates: NodeCertificates;
   readonly logger: Logger;
   readonly probes: StartupProbes;
+  /** Returns the seed that this founder shares with the others. */
+  readonly sharedSeed: (() => number | null) | undefined;
 }
 
 /**
@@ -31,14 +33,16 @@ interface JoinDependencies {
 export async function resolveJoinInfo(
   config: Config,
   directory: DataDirectory,
-  { certificates, logger, probes }: JoinDependencies,
+  { certificates, logger, probes, sharedSeed }: JoinDependencies,
 ): Promise<JoinInfo | null> {
   const { clusterToken, founders, join: addresses, nodeId } = config;
   const { electionTimeoutMs } = config.timing;
   const isFirstStart = !directory.exists(IDENTITY_FILE);
   if (founders !== null) {
-    const joinInfo = createFounderJoinInfo({ founders, clusterToken, nodeId, isFirstStart });
-    if (isFirstStart) await awaitFounding(config, founders, directory, { logger, probes });
+    const chooseSeed = founders.length === 1 ? drawSeed : sharedSeed;
+    const seed = (isFirstStart ? chooseSeed?.() : null) ?? null;
+    const joinInfo = createFounderJoinInfo({ founders, clusterToken, nodeId, isFirstStart, seed });
+    if (isFirstStart) await awaitFounding(config, joinInfo, directory, { logger, probes });
     return joinInfo;
   }
   if (addresses === null || !isFirstStart) return null;
@@ -60,11 +64,11 @@ export async function resolveJoinInfo(
 
 function awaitFounding(
   config: Config,
-  founders: readonly Member[],
+  { clusterId, founders: { voters: founders } }: JoinInfo,
   directory: DataDirectory,
-  { logger, probes }: Omit<JoinDependencies, "certificates">,
+  { logger, probes }: Pick<JoinDependencies, "logger" | "probes">,
 ): Promise<void> {
-  const { backups, clusterToken, mustRestore, nodeId, peerCertificate, restoreFile } = config;
+  const { backups, mustRestore, nodeId, peerCertificate, restoreFile } = config;
   const environment = process.env;
   checkS3Access(backups, environment);
   const self = founders.find(({ id }) => id === nodeId);
@@ -74,7 +78,7 @@ function awaitFounding(
   const evidence = { abandonedClusters: [], backups, mustRestore, restoreFile };
   return awaitSafeFounding({
     nodeId: self.id,
-    clusterId: deriveClusterId(clusterToken, founders),
+    clusterId,
     mustRestore,
     restoreFile,
     logger,

@@ -109,6 +109,20 @@ describe("the identity", () => {
     expect(rig.open().identity).toMatchObject({ ...peerPort, restoredFrom: 7 });
   });
 
+  test("keeps the founding seed of the first start, and checks the token with it", () => {
+    const resolveClusterId = (_, origin) => clusterId(`c${origin}`);
+    const claim = (foundingSeed: number) => {
+      return { clusterId: clusterId(`c${foundingSeed}`), foundingSeed, resolveClusterId };
+    };
+    const rig = new StoreRig();
+    rig.close(rig.open(claim(2 ** 32)));
+    const later = rig.open(claim(2 ** 48));
+    expect(later.identity).toMatchObject({ foundingSeed: 2 ** 32, restoredFrom: null });
+    rig.close(later);
+    const otherToken = { ...claim(2 ** 32), resolveClusterId: () => clusterId("other") };
+    expect(startupError(rig, otherToken).code).toBe("wrong_cluster");
+  });
+
   test("stores a changed listen address", () => {
     const rig = new StoreRig();
     const first = rig.open({ peerPort: { listen: "h:1", configured: "h:1" } });
