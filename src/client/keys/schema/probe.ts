@@ -11,11 +11,13 @@ import {
   type Container,
   define,
   fieldOf,
+  hasText,
   isContainer,
   lengthOf,
   type Path,
   type Reading,
   textOf,
+  valueAt,
 } from "./reading";
 
 interface Marked {
@@ -65,6 +67,11 @@ export class Probe {
       );
     };
     return agrees(this.resultBefore, this.result, result) ? spreads : new Map();
+  }
+
+  /** Whether the value equals what the schema returned for this path. */
+  wasRead(path: Path, value: unknown): boolean {
+    return hasText(value, textOf(valueAt({ value: this.reading.output }, path)));
   }
 
   /** Marks a copy, because a schema can freeze its output. */

@@ -11,6 +11,7 @@
  * A replaced value differs from a converted one in that it could be stored as it was read. If a
  * function returns "open", it may have left the field alone, or may want to reopen the account.
  */
+import { isAnyJsonText } from "../../../base/json/parts";
 import { web } from "../../../base/web-globals";
 import { type StandardSchema, validated } from "../../arguments/schema";
 import { isBytes, isPlain, typeTag } from "../../arguments/storable";
@@ -35,20 +36,20 @@ export interface Part {
   readonly path: Path;
   readonly stored: Container;
   readonly differences: Map<string, Difference>;
+  readonly children: Map<string, Part>;
 }
 
 export class Reading {
-  /** By the object in the output. The first is the box. */
+  /** By the object in the output. */
   readonly parts = new Map<unknown, Part>();
   readonly differences: Difference[] = [];
-  readonly box: Container;
+  readonly box: Part;
 
   constructor(
     stored: unknown,
     readonly output: unknown,
   ) {
-    this.box = { value: output };
-    this.compare({ value: stored }, this.box, []);
+    this.box = this.compare({ value: stored }, { value: output }, []);
   }
 
   /** Throws `invalid_value` if the value does not match the schema. */
@@ -86,26 +87,27 @@ export class Reading {
     }
   }
 
-  private compare(stored: Container, read: Container, path: Path): void {
-    const differences = new Map<string, Difference>();
-    this.parts.set(read, { path, stored, differences });
+  private compare(stored: Container, read: Container, path: Path): Part {
+    const part: Part = { path, stored, differences: new Map(), children: new Map() };
+    this.parts.set(read, part);
     for (const name of new Set([...Object.keys(stored), ...Object.keys(read)])) {
       const [before, after] = [fieldOf(stored, name), fieldOf(read, name)];
-      if (isContainer(before) && isContainer(after) && lengthOf(before) === lengthOf(after)) {
-        // An object that occurs twice is a constant of the schema.
-        if (!this.parts.has(after)) {
-          this.compare(before, after, [...path, name]);
+      // An object that occurs twice is a constant of the schema.
+      if (isContainer(before) && isContainer(after) && !this.parts.has(after)) {
+        if (lengthOf(before) === lengthOf(after) && !isRearranged(before, after)) {
+          part.children.set(name, this.compare(before, after, [...path, name]));
           continue;
         }
       }
       if (before === after) continue;
       const text = textOf(after);
-      if (text !== null && text === textOf(before)) continue;
+      if (hasText(before, text)) continue;
       const kind = Object.hasOwn(read, name) ? kindOf(before, after) : "hidden";
       const difference = { kind, path: [...path, name], stored: before, read: after, text };
-      differences.set(name, difference);
+      part.differences.set(name, difference);
       this.differences.push(difference);
     }
+    return part;
   }
 }
 
@@ -116,12 +118,21 @@ function kindOf(stored: unknown, read: unknown): Difference["kind"] {
   return isInstance ? "converted" : "replaced";
 }
 
-/** Whether both are the same time, number or word, so that it does not matter which is meant. */
+/** Whether the schema has only sorted an array of primitives, or removed its duplicates. */
+function isRearranged(stored: unknown, read: unknown): boolean {
+  if (!Array.isArray(stored) || !Array.isArray(read)) return false;
+  if (stored.length === read.length && stored.every((item, at) => item === read[at])) return false;
+  const [before, after] = [new Set(stored), new Set(read)];
+  return before.size === after.size && read.every((item) => before.has(item));
+}
+
+/** Whether both mean the same time, number, word or set. Null, like an absence, takes a default. */
 function isRespelled(stored: unknown, read: unknown): boolean {
-  if (stored === null) return read === undefined;
+  if (stored === null || isRearranged(stored, read)) return true;
   if (typeof stored !== "string" && typeof stored !== "number") return false;
   if (typeTag(read) === "Date") return Number(new Date(stored)) === Number(read);
-  if (typeof read === "object" || read === undefined) return false;
+  if (read === undefined || read === null) return stored === "";
+  if (typeof read === "object") return false;
   const plain = (text: unknown) => String(text).trim().toLowerCase();
   const isSameNumber = typeof read !== "string" && stored !== "" && Number(stored) === Number(read);
   return isSameNumber || plain(stored) === plain(read);
@@ -130,6 +141,16 @@ function isRespelled(stored: unknown, read: unknown): boolean {
 /** Whether the value has changed within its type, so that output can be mistaken for input. */
 export const looksLikeInput = ({ kind, read, stored }: Difference): boolean =>
   (kind === "converted" || kind === "replaced") && typeTag(stored) === typeTag(read);
+
+/**
+ * Whether no value that is derived from the output may be stored. That holds for a replaced value,
+ * and for an object that was converted, as into a class, because it can have hidden fields.
+ */
+export function concealsData({ kind, read, stored }: Difference): boolean {
+  if (kind !== "converted" || !isContainer(stored)) return kind === "replaced";
+  const keepsAll = Array.isArray(stored) || typeTag(read) === "Map";
+  return !keepsAll || Object.values(stored).some(isContainer);
+}
 
 /** A schema can return or change parts of its input, so it gets a copy. */
 export const readCopy = (
@@ -145,9 +166,10 @@ export function textOf(value: unknown): string | null {
   const visible = (_: string, part: unknown): unknown => {
     if (typeof part === "bigint") return { BigInt: `${part}` };
     if (typeof part !== "object" || part === null || isContainer(part)) return part;
+    if (isAnyJsonText(part)) return JSON.parse(part.text);
     if (Symbol.iterator in part) return { [typeTag(part)]: [...(part as Iterable<unknown>)] };
-    isOpaque = true;
-    return null;
+    isOpaque ||= part.toString === Object.prototype.toString;
+    return String(part);
   };
   try {
     const text = JSON.stringify(value, visible) ?? "undefined";
@@ -157,12 +179,16 @@ export function textOf(value: unknown): string | null {
   }
 }
 
+/** Whether the value has this text. One whose content is not visible has none. */
+export const hasText = (value: unknown, text: string | null): boolean =>
+  text !== null && textOf(value) === text;
+
 /** Whether the value is stored as its items or properties. */
 export function isContainer(value: unknown): value is Container {
   if (typeof value !== "object" || value === null) return false;
   if ("toJSON" in value && typeof value.toJSON === "function") return false;
   if (Array.isArray(value) || isPlain(value)) return true;
-  return typeTag(value) === "Object" && Object.keys(value).length > 0;
+  return !isAnyJsonText(value) && typeTag(value) === "Object" && Object.keys(value).length > 0;
 }
 
 /** Returns -1 for an object. Arrays of different lengths have no items that correspond. */

@@ -1,19 +1,20 @@
 /** `update` with a schema whose output can differ from the stored value. */
+import { isAnyJsonText } from "../../../base/json/parts";
 import type { StandardSchema } from "../../arguments/schema";
 import { parseValue, storable } from "../../arguments/storable";
 import { invalidValue } from "../../http/error-mapping";
 import type { SchemaIssue } from "../../model/errors";
-import { JsonText, type NewValue, type StoredValue } from "../../model/values";
+import type { NewValue, StoredValue } from "../../model/values";
 import { Probe } from "./probe";
 import {
+  concealsData,
   type Difference,
-  isContainer,
+  hasText,
   issueAt,
   looksLikeInput,
   pathKey,
   Reading,
   readCopy,
-  textOf,
   valueAt,
 } from "./reading";
 import { type Unchanged, WriteBack } from "./write-back";
@@ -23,8 +24,6 @@ export interface Updated {
   readonly next: NewValue;
   readonly output: unknown;
 }
-
-const REPLACED = "the schema replaces the stored value when it reads it";
 
 export class SchemaUpdate {
   constructor(
@@ -37,7 +36,7 @@ export class SchemaUpdate {
   /** Throws `invalid_value` if it is unclear what to store. */
   async run(): Promise<Updated> {
     let writeBack = await this.runChange(null);
-    if (writeBack.doubt !== null || writeBack.mayHaveCopies()) {
+    if (writeBack.needsProbe()) {
       const probe = new Probe(await this.read(), writeBack.result);
       await probe.run(this.change);
       // As after a conflict, the last run is the one that is stored.
@@ -45,17 +44,15 @@ export class SchemaUpdate {
     }
     const { doubt, result, unchanged } = writeBack;
     if (doubt !== null) this.refuse(doubt);
-    const replaced = unchanged.find(({ difference }) => difference.kind === "replaced");
-    if (replaced) this.refuse(issueAt(replaced.difference.path, REPLACED));
-
     const added = unchanged.filter(({ difference }) => difference.kind === "added");
-    const updated = await this.validate(writeBack.build(false)).catch((error: unknown) => {
+    let updated = await this.validate(writeBack.build()).catch((error: unknown) => {
       // An object may have moved to a place where its field has no default.
       if (added.length === 0) throw error;
-      return this.validate(writeBack.build(true)).catch(() => Promise.reject(error));
+      return this.validate(writeBack.build(added)).catch(() => Promise.reject(error));
     });
     const altered = unchanged.filter((field) => !isReadBack(field, updated.output));
-    await this.checkAltered(altered, writeBack);
+    const drawn = await this.findDrawnDefaults(altered, writeBack);
+    if (drawn.length > 0) updated = await this.validate(writeBack.build(drawn));
     this.checkChanged(result, altered, updated.output);
     return updated;
   }
@@ -63,7 +60,8 @@ export class SchemaUpdate {
   private async runChange(probe: Probe | null): Promise<WriteBack> {
     const reading = await this.read();
     const concealing = reading.differences.find(concealsData);
-    if (concealing) this.refuse(issueAt(concealing.path, REPLACED));
+    const problem = "the schema replaces the stored value when it reads it";
+    if (concealing) this.refuse(issueAt(concealing.path, problem));
     return new WriteBack(reading, await this.change(reading.output), probe);
   }
 
@@ -78,24 +76,27 @@ export class SchemaUpdate {
   }
 
   /**
-   * Checks the unchanged fields that are now read differently. That is right for a field that the
-   * schema always computes, and for a default that differs in each read, such as the time. If a
-   * default follows other fields, the function may or may not have wanted to keep its old value.
+   * Decides about the unchanged fields that would now be read differently:
+   *
+   * - A field that the schema always computes is not stored.
+   * - A default that differs in each read, such as a random ID, is stored. These are returned.
+   * - A default that follows other fields is refused, because the function may have set it.
    */
-  private async checkAltered(altered: readonly Unchanged[], writeBack: WriteBack): Promise<void> {
-    if (altered.length === 0 || this.stored === undefined) return;
-    const kept = await this.validate(writeBack.build(true)).catch(() => null);
-    const reread = { value: await readCopy(this.key, this.stored, this.schema) };
-    for (const field of altered) {
-      const { kind, path, text } = field.difference;
-      if (kind !== "added") {
-        this.refuse(issueAt(field.path, "the schema would no longer read this value as before"));
-      }
-      const isStable = textOf(valueAt(reread, path)) === text;
-      if (isStable && kept !== null && isReadBack(field, kept.output)) {
-        this.refuse(issueAt(field.path, "the default of this field would change"));
-      }
-    }
+  private async findDrawnDefaults(
+    altered: readonly Unchanged[],
+    writeBack: WriteBack,
+  ): Promise<Unchanged[]> {
+    if (altered.length === 0) return [];
+    const moved = altered.find(({ difference }) => difference.kind !== "added");
+    if (moved) this.refuse(issueAt(moved.path, "the schema would no longer read this as before"));
+    const withAll = await this.validate(writeBack.build(altered)).catch(() => null);
+    const defaults = altered.filter((field) => withAll && isReadBack(field, withAll.output));
+    const { output } = await this.read();
+    const follower = defaults.find(({ difference }) =>
+      isReadBack({ difference, path: difference.path }, output),
+    );
+    if (follower) this.refuse(issueAt(follower.path, "the default of this field would change"));
+    return defaults;
   }
 
   /** A changed value is input. If it has the type of the output, it may have been meant as that. */
@@ -103,7 +104,7 @@ export class SchemaUpdate {
     const checked = new Set(altered.map(({ path }) => pathKey(path)));
     const isChecked = ({ path }: Difference) =>
       path.some((_, at) => checked.has(pathKey(path.slice(0, at + 1))));
-    const written = result instanceof JsonText ? parseValue(result) : result;
+    const written = isAnyJsonText(result) ? parseValue(storable(result)) : result;
     const { differences } = new Reading(written, output);
     const misread = differences.find((one) => looksLikeInput(one) && !isChecked(one));
     const problem = "the schema would read the new value as a different one";
@@ -116,11 +117,4 @@ export class SchemaUpdate {
 }
 
 const isReadBack = ({ difference, path }: Unchanged, output: unknown): boolean =>
-  textOf(valueAt({ value: output }, path)) === difference.text;
-
-/** Whether any change could erase data that the function never saw, such as filtered items. */
-function concealsData({ kind, read, stored }: Difference): boolean {
-  if (kind === "replaced") return isContainer(stored) || read === undefined;
-  if (kind !== "converted" || !isContainer(stored)) return false;
-  return !Array.isArray(stored) || stored.some(isContainer);
-}
+  hasText(valueAt({ value: output }, path), difference.text);

@@ -4,18 +4,20 @@
  *
  * An object of unknown origin may be a copy of one that is gone. If it has a value that was read
  * from such an object, under the same name, then that value counts as left alone. Hidden fields
- * have no value to go by, so they are never given to such an object: the update is in doubt.
+ * have no value to go by, so they are never given to such an object.
  */
+import { typeTag } from "../../arguments/storable";
 import type { SchemaIssue } from "../../model/errors";
+import { findLostField, mayHaveSpreads, visibleNames } from "./hidden-fields";
 import { groupBy, Origins, type ResultNode, readText } from "./origins";
 import type { Probe } from "./probe";
 import {
   type Container,
   type Difference,
   define,
+  fieldOf,
+  hasText,
   issueAt,
-  KEEP_UNKNOWN,
-  type Part,
   type Path,
   type Reading,
   textOf,
@@ -44,28 +46,18 @@ export class WriteBack {
   ) {
     this.origins = new Origins(reading, result, probe);
     this.indexGoneFields();
-    this.doubt = this.findLostField();
+    this.doubt = findLostField(this.origins, probe !== null);
     this.findUnchanged(this.origins.box);
   }
 
-  /** Whether a new object may be a spread of one that has hidden fields and is still there. */
-  mayHaveCopies(): boolean {
-    const parts = [...this.reading.parts.values()].filter(
-      (part) => part.path.length > 1 && hiddenIn(part).length > 0,
-    );
-    if (parts.length === 0) return false;
-    const fields = new Set<string>();
-    for (const { origins, value } of this.origins.nodes) {
-      if (origins.length > 0 || Array.isArray(value)) continue;
-      for (const [name, field] of Object.entries(value)) fields.add(name + textOf(field));
-    }
-    return parts.some((part) =>
-      visibleNames(part).some((name) => fields.has(name + readText(part, name))),
-    );
+  /** Whether a probe could change the result. */
+  needsProbe(): boolean {
+    return this.doubt !== null || mayHaveSpreads(this.reading, this.origins);
   }
 
-  /** Returns the value to store, with or without the unchanged fields that the schema has added. */
-  build(storesAdded: boolean): unknown {
+  /** Returns the value to store, which has only these of the fields that the schema has added. */
+  build(added: readonly Unchanged[] = []): unknown {
+    const kept = new Set(added.map(({ difference }) => difference));
     const build = (node: ResultNode): Container => {
       const { children, value } = node;
       // The copy has all that `storable` would refuse in the original.
@@ -76,8 +68,8 @@ export class WriteBack {
       for (const [name, child] of children) {
         if (!restored?.has(name)) define(copy, name, build(child));
       }
-      for (const [name, { kind, stored }] of restored ?? []) {
-        if (kind !== "added" || !storesAdded) define(copy, name, stored);
+      for (const [name, difference] of restored ?? []) {
+        if (!kept.has(difference)) define(copy, name, difference.stored);
       }
       return copy as Container;
     };
@@ -92,8 +84,7 @@ export class WriteBack {
     );
     for (const [name, field] of Object.entries(value)) {
       const difference = origins.length > 0 ? known.get(name) : this.findGone(value, name);
-      const isVisible = difference?.kind !== "hidden" && difference?.text !== null;
-      if (difference && isVisible && textOf(field) === difference.text) {
+      if (difference && isUnchanged(field, difference)) {
         restored.set(name, difference);
         this.unchanged.push({ path: [...node.path, name], difference });
         continue;
@@ -102,6 +93,7 @@ export class WriteBack {
       if (child) this.findUnchanged(child);
     }
     this.restored.set(node, restored);
+    this.doubt ??= findClearedAlias(value, [...known.values()]);
   }
 
   private indexGoneFields(): void {
@@ -137,38 +129,23 @@ export class WriteBack {
     if (converted) this.doubt ??= issueAt(converted.path, problem);
     return undefined;
   }
-
-  /** Finds a hidden field whose object is gone, if the result has an object like it. */
-  private findLostField(): SchemaIssue | null {
-    const { gone, nodes } = this.origins;
-    const unknown = nodes.filter(
-      ({ isAssumed, origins, value }) => (isAssumed || !origins.length) && !Array.isArray(value),
-    );
-    const shapes = groupBy(unknown, (node) => `${node.isAssumed}${Object.keys(node.value)}`);
-    for (const part of gone) {
-      const names = visibleNames(part);
-      for (const { path } of hiddenIn(part)) {
-        for (const [node] of shapes.values()) {
-          const has = (name = "") => node !== undefined && Object.hasOwn(node.value, name);
-          // The whole value often shares a name with a part, such as `id`.
-          const isAlike = node?.isAssumed ? names.every(has) : !names.length || names.some(has);
-          if (!isAlike || has(path.at(-1))) continue;
-          const problem = "the schema hides this field, and its object may have been rebuilt";
-          return issueAt(path, `${problem} without it`, KEEP_UNKNOWN);
-        }
-      }
-    }
-    return null;
-  }
 }
 
-const hiddenIn = ({ differences }: Part): Difference[] =>
-  [...differences.values()].filter(({ kind }) => kind === "hidden");
+function isUnchanged(field: unknown, { kind, read, text }: Difference): boolean {
+  // A function that sets the time can get the very millisecond that a default has got.
+  if (kind === "added" && typeTag(read) === "Date" && field !== read) return false;
+  return kind !== "hidden" && hasText(field, text);
+}
 
-const visibleNames = ({ differences, stored }: Part): string[] =>
-  [...new Set([...Object.keys(stored), ...differences.keys()])].filter(
-    (name) => differences.get(name)?.kind !== "hidden",
+/** Finds a removed field that the schema reads from another name, where it would stay. */
+function findClearedAlias(value: Container, all: readonly Difference[]): SchemaIssue | null {
+  const isUnset = ({ path }: Difference) => fieldOf(value, path.at(-1) ?? "") === undefined;
+  const removed = all.filter((one) => one.kind === "added" && isUnset(one));
+  const alias = removed.find(({ text }) =>
+    all.some((one) => one.kind === "hidden" && hasText(one.stored, text)),
   );
+  return alias ? issueAt(alias.path, "the schema reads this field from another name") : null;
+}
 
 /** The items of arrays move, so they all have one name. */
 const nameIn = (parent: Container, name: string): string =>

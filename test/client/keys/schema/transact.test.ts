@@ -59,6 +59,17 @@ test.each([
     },
     "moved: plan",
   ],
+  [
+    "a field of a value that is moved into another",
+    { plan: 1 },
+    async (tx) => {
+      tx.namespace("", { schema: z.any() }).set("b", { trash: [await read(tx)] });
+      tx.delete("a");
+    },
+    "moved: plan",
+  ],
+  ["a copied number", { price: 3 }, async (tx) => tx.set("b", await read(tx)), "copied: price"],
+  ["a sum with 0 cents", { price: 0 }, setting((a) => ({ ...a, price: 4 })), "set: price"],
 ])("refuses to lose %s", async (_, fields, work, cause) => {
   const { error, values } = await run(fields, work);
   expect(error).toMatchObject({ code: "invalid_value", facts: { outcome: "not_applied" } });
@@ -67,27 +78,20 @@ test.each([
 });
 
 test.each([
-  ["a date", { at: "2027-01-01T00:00:00.000Z" }, setting(pay), {}],
-  ["a field that is converted back", { tags: "x" }, setting((a) => pay({ ...a, tags: "x" })), {}],
-  ["a number that is converted back", { price: 3 }, setting((a) => pay({ ...a, price: 3 })), {}],
+  ["a date", { at: "2027-01-01T00:00:00.000Z" }, setting(pay)],
+  ["a field that is converted back", { tags: "x" }, setting((a) => pay({ ...a, tags: "x" }))],
+  ["a number that is converted back", { price: 3 }, setting((a) => pay({ ...a, price: 3 }))],
   [
-    "a new value for a replaced one",
-    { state: "frozen" },
-    setting((a) => pay({ ...a, state: "closed" })),
-    { state: "closed" },
-  ],
-  [
-    "a value that was read again as stored",
+    "a value that was also read as stored",
     { plan: 1 },
     async (tx) => {
       await read(tx);
-      tx.set("a", pay({ ...(await read(tx, { schema: asStored(schema) })), plan: undefined }));
+      tx.set("a", pay(await read(tx, { schema: asStored(schema) })));
     },
-    { plan: undefined },
   ],
-])("stores %s", async (_, fields, work, difference) => {
+])("stores %s", async (_, fields, work) => {
   const { error, values } = await run(fields, work);
-  expect([error, values[0]]).toEqual([undefined, pay({ ...account, ...fields, ...difference })]);
+  expect([error, values[0]]).toEqual([undefined, pay({ ...account, ...fields })]);
 });
 
 test("deletes a key with an unknown field", async () => {

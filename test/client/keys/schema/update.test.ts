@@ -2,6 +2,7 @@
 import { describe, expect, test } from "bun:test";
 import { isDeepStrictEqual } from "node:util";
 import { z } from "zod";
+import { JsonText } from "../../../../src/client";
 import { applyUpdate } from "../../../../src/client/keys/update";
 import { startBalsa } from "../../../../src/simulation/testing";
 import { seededRandom } from "../../../support/seeded-random";
@@ -66,11 +67,9 @@ describe("with a schema that converts and adds fields", () => {
     await expect(updating).rejects.toMatchObject(refusalOf(path));
   });
 
-  test("refuses a result that has a replaced value, and stores one that has another", async () => {
-    const frozen = { ...order, state: "frozen" };
-    await expect(update(Order, frozen, (old) => old)).rejects.toMatchObject(refusalOf("state"));
-    const sent = await update(Order, frozen, (old) => ({ ...old, state: "sent" }));
-    expect(sent).toEqual({ ...order, state: "sent" });
+  test("refuses a value that the schema has replaced", async () => {
+    const updating = update(Order, { ...order, state: "frozen" }, (old) => old);
+    await expect(updating).rejects.toMatchObject(refusalOf("state"));
   });
 
   test.each([
@@ -94,6 +93,8 @@ describe("with a schema that hides the fields of nested objects", () => {
     ["a change in place", [ann], inPlace(([one]) => (one.name = "x")), [rename(ann)], 1],
     ["a new item", [ann], (a) => [...a, { name: "cy" }], [ann, { name: "cy" }], 1],
     ["spreads", [ann, bob], (a) => a.map(rename).reverse(), [rename(bob), rename(ann)], 3],
+    ["an unchanged clone", [ann, bob], structuredClone, [ann, bob], 3],
+    ["an item with a new id", [first], () => [{ id: 3, name: "x" }], [{ id: 3, name: "x" }], 3],
     ["a spread beside its original", [ann], ([one]) => [one, { ...one }], [ann, ann], 3],
     ["a rebuilt item with its id", [first], () => [{ id: 1, name: "x" }], [rename(first)], 3],
     ["a renumbered spread", [first, second], (a) => [{ ...a[1], id: 1 }], [{ ...bob, id: 1 }], 3],
@@ -109,7 +110,9 @@ describe("with a schema that hides the fields of nested objects", () => {
 
   test.each([
     ["a literal", [ann], () => [{ name: "cy" }]],
-    ["a clone", [ann], structuredClone],
+    ["a changed clone", [ann], (a) => structuredClone(a).map(rename)],
+    ["clones that look equal", [ann, { ...ann, secret: 2 }], structuredClone],
+    ["an instance", [ann], () => [{ toJSON: () => ({ name: "x" }) }]],
     ["a renumbered clone", [first, second], (a) => [{ name: a[1].name, id: 1 }]],
     ["a spread that follows deep equality", [ann], (a) => a.map((x) => (isAnn(x) ? rename(x) : x))],
   ])("refuses %s", async (_, a, change) => {
@@ -134,6 +137,24 @@ describe("with a schema that hides the fields of nested objects", () => {
     expect(Reflect.ownKeys(seen)).toEqual(["name"]);
   });
 
+  test("follows a spread that removes the last known field", async () => {
+    const schema = z.object({ one: Item.partial() });
+    const next = await update(schema, { one: ann }, ({ one: { name: _, ...one } }) => ({ one }));
+    expect(next).toEqual({ one: { secret: "ann" } });
+  });
+
+  test("matches an id only within one array", async () => {
+    const carts = z.record(z.string(), z.array(Item));
+    const updating = update(carts, { 1: [first], 2: [] }, () => ({ 2: [{ id: 1, name: "x" }] }));
+    await expect(updating).rejects.toMatchObject(refusalOf("1.0.secret"));
+  });
+
+  test("stores JsonText as it is, unless that erases a field", async () => {
+    const text = new JsonText('{"name":"x"}');
+    expect(await update(Item, { name: "ann" }, () => text)).toEqual(text);
+    await expect(update(Item, ann, () => text)).rejects.toMatchObject(refusalOf("secret"));
+  });
+
   test("follows a spread of a frozen object", async () => {
     const next = await update(z.array(Item.readonly()), [ann], (all) => all.map(rename));
     expect(next).toEqual([rename(ann)]);
@@ -155,12 +176,21 @@ describe("a field that the schema adds", () => {
   const Named = z.object({ name: z.string(), label: z.string().optional() });
   const rename = (all) => all.map((item) => ({ ...item, name: "new" }));
 
-  test("is not stored by a copy if it is computed, or differs in each read", async () => {
-    let now = 0;
-    for (const labelOf of [({ name }) => name, ({ label }) => label ?? `${now++}`]) {
-      const schema = z.array(Named.transform((item) => ({ ...item, label: labelOf(item) })));
-      expect(await update(schema, [{ name: "old" }], rename)).toStrictEqual([{ name: "new" }]);
-    }
+  test("is not stored by a copy if it is computed", async () => {
+    const schema = z.array(Named.transform((item) => ({ ...item, label: item.name })));
+    expect(await update(schema, [{ name: "old" }], rename)).toStrictEqual([{ name: "new" }]);
+  });
+
+  test("is stored if it differs in each read", async () => {
+    let serial = 0;
+    const schema = z.object({ id: z.number().default(() => ++serial) });
+    expect(await update(schema, {}, ({ id }) => ({ id, ref: id }))).toEqual({ id: 1, ref: 1 });
+  });
+
+  test("cannot be removed if it is read from another name", async () => {
+    const schema = z.object({ nick: z.string() }).transform(({ nick }) => ({ name: nick }));
+    const updating = update(schema, { nick: "a" }, () => ({}));
+    await expect(updating).rejects.toMatchObject(refusalOf("name"));
   });
 
   test("is refused if it is a default that follows a changed field", async () => {
@@ -187,6 +217,17 @@ test.each([
 ])("refuses every change if the schema %s", async (_, field, stored) => {
   const updating = update(z.object({ field }), { field: stored }, () => ({}));
   await expect(updating).rejects.toMatchObject(refusalOf("field"));
+});
+
+test("a sorted array and a replaced null keep their stored form until they change", async () => {
+  const schema = z.object({
+    tags: z.array(z.string()).transform((tags) => [...new Set(tags)].sort()),
+    note: z.string().catch(""),
+  });
+  const stored = { tags: ["c", "b", "c"], note: null };
+  expect(await update(schema, stored, (old) => ({ ...old }))).toEqual(stored);
+  const next = await update(schema, stored, (old) => ({ ...old, tags: [...old.tags, "a"] }));
+  expect(next).toEqual({ tags: ["b", "c", "a"], note: null });
 });
 
 test("the items of an array keep their stored form when they move", async () => {
