@@ -10,6 +10,8 @@ import {
 } from "../../../src/client/calls/repeats";
 import { unsentError } from "../../../src/client/http/error-mapping";
 import { BalsaError } from "../../../src/client/model/errors";
+import { runCode } from "../../manual/example-runner";
+import { readPage } from "../../support/markdown";
 import { FakeNetwork, fakeResponse, problem } from "../fake-network";
 
 const A = "http://a:1";
@@ -144,6 +146,29 @@ describe("a repeat that stays unknown", () => {
 
   test("ends within its timeout", async () => {
     expect(await durationOf(refusal(403, "forbidden"), { timeoutMs: 50 })).toBe(50);
+  });
+});
+
+describe("the manual's loop of repeats", () => {
+  const [, code] = /```ts\n[^`]*?(let idempotencyKey.*?)```/s.exec(
+    readPage("docs/applications/client.md"),
+  );
+  const run = (client) => runCode(client, code, {});
+
+  test("ends with an unknown outcome if the refusal lasts", async () => {
+    const { client, network } = world();
+    const denial = refusal(403, "forbidden");
+    network.script(A, "answer lost", denial);
+    const error = await network.settle(run(client).catch((thrown) => thrown));
+    expect(error).toMatchObject({ code: "forbidden", facts: { outcome: "unknown" } });
+  });
+
+  test("ends when a repeat succeeds", async () => {
+    const { client, network } = world();
+    const denial = refusal(403, "forbidden");
+    network.script(A, "request lost", denial, denial, "up");
+    await network.settle(run(client));
+    expect((await network.settle(client.get("name"))).value).toBe("balsa");
   });
 });
 
