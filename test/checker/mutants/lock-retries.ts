@@ -6,7 +6,9 @@ import type { SimulatedNode } from "../../../src/simulation/node/node";
 import { HOLDER_KEEPS_ENTRY, PROGRESS } from "../check-names";
 import type { HeldEntry } from "../workloads/held-locks";
 import { type Mutant, replace } from "./mutant";
-import type { Stage } from "./script";
+import type { Script, Stage } from "./script";
+
+type HeaderValues = Readonly<Record<string, string>>;
 
 const STEP_MS_MAX = 5000;
 const KEYED = { "idempotency-key": "contender" };
@@ -38,14 +40,44 @@ function contend({ demand, kit, run }: Stage) {
     untilEntries: (count: number) =>
       demand(PROGRESS, () => run.lockClients.entriesOf("job").length === count, STEP_MS_MAX),
     /** The retry gets the lock on the leader, and then the paused first attempt continues. */
-    retryAndResume(body: string) {
+    retryAndResume(body: string, headers: HeaderValues) {
       call(`/v1/locks/job?token=${holder.token}`, { method: "DELETE" });
-      run.heldLocks.hold(call("/v1/locks/job?wait=300ms", { body, headers: KEYED }));
+      run.heldLocks.hold(call("/v1/locks/job?wait=300ms", { body, headers }));
       run.cluster.act(() => follower.resume());
       kit.run(2000);
     },
   };
 }
+
+/** The first attempt has no idempotency key, and its client disconnects while it is paused. */
+const abandonedWait = (retryHeaders: HeaderValues): Script => ({
+  seedsMax: 1,
+  play(stage) {
+    const { call, follower, retryAndResume, send, untilEntries } = contend(stage);
+    const body = JSON.stringify({ lease: call("/v1/leases", { body: '{"ttl":"60s"}' }).lease });
+    const gone = new AbortController();
+    send(follower, "/v1/locks/job?wait=30s", { body, signal: gone.signal });
+    untilEntries(2);
+    stage.kit.run(100);
+    stage.kit.pause(follower);
+    stage.run.cluster.act(() => gone.abort());
+    retryAndResume(body, retryHeaders);
+  },
+});
+
+const abandonedRequestFreesLock: Mutant = {
+  id: "abandoned-request-frees-lock",
+  bug: "A request on a paused node withdraws the entry with which its retry holds the lock.",
+  source: "ours, up to 0.11.0, and etcd 3.5.30",
+  caughtBy: [HOLDER_KEEPS_ENTRY],
+  script: abandonedWait({}),
+  patches: (countCall) => [
+    replace<() => boolean>(LockAttempt.prototype, "mayBeWithdrawn", () => () => {
+      countCall();
+      return false;
+    }),
+  ],
+};
 
 const keyedRetrySkipsRewrite: Mutant = {
   id: "keyed-retry-skips-rewrite",
@@ -63,20 +95,7 @@ const keyedRetrySkipsRewrite: Mutant = {
         },
     ),
   ],
-  script: {
-    seedsMax: 1,
-    play(stage) {
-      const { call, follower, retryAndResume, send, untilEntries } = contend(stage);
-      const body = JSON.stringify({ lease: call("/v1/leases", { body: '{"ttl":"60s"}' }).lease });
-      const gone = new AbortController();
-      send(follower, "/v1/locks/job?wait=30s", { body, signal: gone.signal });
-      untilEntries(2);
-      stage.kit.run(100);
-      stage.kit.pause(follower);
-      stage.run.cluster.act(() => gone.abort());
-      retryAndResume(body);
-    },
-  },
+  script: abandonedWait(KEYED),
 };
 
 const timeoutRevokesSharedLease: Mutant = {
@@ -100,12 +119,13 @@ const timeoutRevokesSharedLease: Mutant = {
       untilEntries(2);
       untilEntries(1);
       stage.kit.pause(follower);
-      retryAndResume(body);
+      retryAndResume(body, KEYED);
     },
   },
 };
 
 export const lockRetryMutants: readonly Mutant[] = [
+  abandonedRequestFreesLock,
   keyedRetrySkipsRewrite,
   timeoutRevokesSharedLease,
 ];

@@ -1,9 +1,11 @@
 /** Bugs that give a lock two holders, because something was checked once and trusted later. */
-import { LockAttempt } from "../../../src/api/service/handlers/lock-attempt";
 import { Lease } from "../../../src/client/coordination/renewed-lease";
 import { type ClientRuntime, pause } from "../../../src/client/http/runtime";
-import { HOLDER_KEEPS_ENTRY, HOLDER_NOTIFIED } from "../check-names";
+import { HISTORY_LEVEL } from "../../../src/model/levels";
+import { HOLDER_NOTIFIED } from "../check-names";
+import { holdWithStalls, type StalledHolderOptions } from "../workloads/stalled-holders";
 import { type Mutant, replace } from "./mutant";
+import type { Script } from "./script";
 
 /** The private members of a `Lease`. */
 interface LeaseInternals {
@@ -12,12 +14,25 @@ interface LeaseInternals {
   readonly signal: AbortSignal;
 }
 
+/** One program takes a lock on a starved machine. */
+const stalledHolder = (options: Omit<StalledHolderOptions, "call" | "steps">): Script => ({
+  seedsMax: 1,
+  play({ kit, run }) {
+    kit.until(() => (kit.leader().running?.projection.level ?? 0) >= HISTORY_LEVEL);
+    const lock = { name: "job", node: kit.leader() };
+    run.leaseHolders.start("holder", (host) =>
+      holdWithStalls(run, host, lock, { call: "lock", steps: 10, ...options }),
+    );
+    kit.run(10_000);
+  },
+});
+
 const workStartsOnExpiredLease: Mutant = {
   id: "work-starts-on-expired-lease",
   bug: "The renewal after a wait is trusted however long it has taken.",
   source: "ours, up to 0.11.0",
   caughtBy: [HOLDER_NOTIFIED],
-  firstSeed: 46,
+  script: stalledHolder({ stalls: [0.55, 1.1], stepMs: 130, isCutOff: false }),
   patches: (countCall) => {
     let isStarting = false;
     return [
@@ -52,6 +67,7 @@ const busyHolderNotifiedLate: Mutant = {
   bug: "An overdue lease aborts its signal only after further turns of the event loop.",
   source: "ours, up to 0.11.0",
   caughtBy: [HOLDER_NOTIFIED],
+  script: stalledHolder({ stalls: [], stepMs: 270, isCutOff: true }),
   patches: (countCall) => [
     replace<(delayMs: number) => Promise<void>>(
       Lease.prototype,
@@ -65,22 +81,7 @@ const busyHolderNotifiedLate: Mutant = {
   ],
 };
 
-const abandonedRequestFreesLock: Mutant = {
-  id: "abandoned-request-frees-lock",
-  bug: "A request on a paused node withdraws the entry with which its retry holds the lock.",
-  source: "ours, up to 0.11.0, and etcd 3.5.30",
-  caughtBy: [HOLDER_KEEPS_ENTRY],
-  firstSeed: 70,
-  patches: (countCall) => [
-    replace<() => boolean>(LockAttempt.prototype, "mayBeWithdrawn", () => () => {
-      countCall();
-      return false;
-    }),
-  ],
-};
-
 export const stalledLockMutants: readonly Mutant[] = [
   workStartsOnExpiredLease,
   busyHolderNotifiedLate,
-  abandonedRequestFreesLock,
 ];
