@@ -16,6 +16,11 @@ export abstract class LeaderRequests<
   /** Whether the request is idempotent, and therefore safe to retry on another leader. */
   protected abstract isRepeatable(request: Request): boolean;
 
+  /** Whether the request is sent again, until its timeout, if the leader has no slot for it. */
+  protected outlastsOverload(_request: Request): boolean {
+    return false;
+  }
+
   protected forward(leader: NodeId): void {
     const { clock, requests } = this.parts;
     const stages = sentAt(clock.nowMs(), { isForwarded: true });
@@ -54,8 +59,9 @@ export abstract class LeaderRequests<
   #onFailed(pending: Pending<Request>, failure: Extract<PeerResponse, { type: "failed" }>): void {
     const { code, facts } = failure;
     const isForAnotherLeader = code === "no_leader" || code === "shutting_down";
+    const awaitsSlot = code === "overloaded" && this.outlastsOverload(pending.request);
     // A retry can be refused because the first attempt is still in progress.
-    const isTransient = isForAnotherLeader || (pending.isInDoubt && facts.retryable);
+    const isTransient = isForAnotherLeader || awaitsSlot || (pending.isInDoubt && facts.retryable);
     if (facts.outcome === "not_applied" && isTransient) this.tryAgain(pending);
     else this.settle(pending, new RequestError(code, facts));
   }

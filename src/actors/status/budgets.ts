@@ -13,6 +13,8 @@ export const listBudgets = ({
 }: Parts): readonly BudgetUsage[] => [
   proposals.usage("writes"),
   reads.usage("reads"),
+  proposals.mediumBodies.memory.usage(),
+  reads.mediumResponses.memory.usage(),
   proposals.admission.memory.usage(),
   reads.responses.memory.usage(),
   watches.slots.usage(),

@@ -13,6 +13,11 @@ import { limitGrowth } from "./message-limits";
 import { protobuf } from "./protocol/binary";
 import { METHODS, type MethodPath } from "./protocol/methods";
 
+const BLOCKING_METHODS: ReadonlySet<string> = new Set<MethodPath>([
+  "/v3lockpb.Lock/Lock",
+  "/v3electionpb.Election/Campaign",
+]);
+
 /** `admit` authenticates a call before its messages are decoded. */
 export const etcdGrpc = (
   calls: Calls,
@@ -26,6 +31,7 @@ export const etcdGrpc = (
     protobuf,
     methods: METHODS,
     calls,
+    blockingMethods: BLOCKING_METHODS,
     admit: (path, headers) => metrics.countRefusal(path as MethodPath, admit(path, headers)),
     memory,
     turns,

@@ -110,7 +110,10 @@ async function timeToLive(
 ): Promise<Draft<"LeaseTimeToLiveResponse">> {
   const keysMax = keys ? Number.POSITIVE_INFINITY : 0;
   const lease = await nullIfMissing(
-    call.send({ kind: "lease", lease: fromEtcdLease(ID), keysMax, consistency: "linearizable" }),
+    call.send(
+      { kind: "lease", lease: fromEtcdLease(ID), keysMax, consistency: "linearizable" },
+      { countsResponse: true },
+    ),
   );
   if (lease === null) return { header: call.headers.current(), ID, TTL: -1 };
   call.holdUntilSent(lease.release);

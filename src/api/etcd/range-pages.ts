@@ -30,19 +30,31 @@ interface Page {
   readonly count: number;
 }
 
-/** Yields at least one page. Throws `compacted` if the revision is compacted in the meantime. */
-async function* readPages(range: Omit<RangeRequest, "kind">, call: Call): AsyncGenerator<Page> {
+/**
+ * Yields at least one page. Throws `compacted` if the revision is compacted in the meantime. With
+ * `isSent`, a page keeps its memory until the client has read it.
+ */
+async function* readPages(
+  range: Omit<RangeRequest, "kind">,
+  call: Call,
+  isSent = false,
+): AsyncGenerator<Page> {
+  const { context } = call;
   let { limit: remaining = Number.POSITIVE_INFINITY } = range;
   let next = range;
   let count: number | undefined;
   while (!call.context.signal.aborted) {
     const size = { limit: Math.min(remaining, PAGE_ITEMS_MAX), bytesMax: PAGE_BYTES_MAX };
-    const found = await withErrors(call.send({ kind: "range", ...next, ...size }), {
-      invalid_request: "futureRevision",
-    });
+    const found = await withErrors(
+      call.send({ kind: "range", ...next, ...size }, { countsResponse: isSent }),
+      {
+        invalid_request: "futureRevision",
+      },
+    );
     const items = [...found.items];
-    found.release?.();
-    const { more } = found;
+    const { more, release } = found;
+    if (isSent && release && context.keepUntilSent) context.keepUntilSent(release);
+    else release?.();
     const revision = next.revision ?? found.revision;
     const last = items.at(-1);
     count ??= found.count;
@@ -50,6 +62,8 @@ async function* readPages(range: Omit<RangeRequest, "kind">, call: Call): AsyncG
     const isLast = !more || remaining === 0 || last === undefined;
     yield { items, isLast, more, revision, count };
     if (isLast) return;
+    // Waiting for the next page with this memory could deadlock.
+    release?.();
     // This node has applied the revision, so the other pages need no quorum.
     next = {
       ...range,
@@ -76,7 +90,7 @@ export async function* rangeStream(
     const consistency = request.serializable ? "stale" : "linearizable";
     const span = toKeySpan(request.key, request.range_end);
     const range = { ...span, ...options, revision: at, consistency, countsAll: true } as const;
-    for await (const { count, isLast, items, more, revision } of readPages(range, call)) {
+    for await (const { count, isLast, items, more, revision } of readPages(range, call, true)) {
       const kvs = items.map(toEtcdKeyValue);
       const header = call.headers.at(at === null ? revision : undefined);
       const totals = { header, count, more: more && !request.count_only };

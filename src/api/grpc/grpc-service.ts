@@ -44,9 +44,11 @@ export interface GrpcService {
   readonly methods: Readonly<Record<string, MethodSignature>>;
   /** The handlers by path. A method without one returns UNIMPLEMENTED. */
   readonly calls: Readonly<Record<string, Unary<never, object> | Streaming<never, object>>>;
+  /** The paths of the unary methods that may wait for another call, for any time. */
+  readonly blockingMethods: ReadonlySet<string>;
   /** Runs before the messages of a call are decoded. */
   readonly admit: Admit;
-  /** The memory budget for large requests. Without one, they never wait. */
+  /** The memory budget for requests. Without one, they never wait. */
   readonly memory?: MessageMemory | undefined;
   /** Paces large unary responses, and the admission of new ones. */
   readonly turns: Turns;

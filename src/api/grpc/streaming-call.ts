@@ -20,11 +20,17 @@ export class StreamingCall extends GrpcCall<StreamingMethod> {
 
   constructor(...call: ConstructorParameters<typeof GrpcCall<StreamingMethod>>) {
     super(...call);
+    this.stream.allow(0, DEFAULT_WINDOW);
     void this.#run();
   }
 
   onDrain(): void {
     this.abort(this.method.service.stopped);
+  }
+
+  /** The handler takes each message at once, so a renewal or a watch never waits for writes. */
+  get uncountedBytesMax(): number {
+    return this.method.service.memory?.smallBytesMax ?? Number.POSITIVE_INFINITY;
   }
 
   override onClose(): void {
@@ -50,7 +56,7 @@ export class StreamingCall extends GrpcCall<StreamingMethod> {
     this.#unreadBytes = 0;
     // The queue can wake its reader only after this callback has returned.
     if (this.reader.hasMessage) queueMicrotask(() => this.resume());
-    else this.stream.allow(DEFAULT_WINDOW);
+    else this.stream.allow(0, DEFAULT_WINDOW);
   }
 
   async #run(): Promise<void> {

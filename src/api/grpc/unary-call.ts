@@ -6,7 +6,6 @@ import { GrpcError, STATUS } from "./calls";
 import { GrpcCall } from "./grpc-call";
 import { SUCCESS } from "./grpc-fields";
 import { CANCELLED, type UnaryMethod } from "./grpc-service";
-import { DEFAULT_WINDOW } from "./h2/frames";
 
 /**
  * How much of a large response is queued before its client reads. It is about the memory that the
@@ -14,16 +13,25 @@ import { DEFAULT_WINDOW } from "./h2/frames";
  */
 const RESPONSE_AHEAD_BYTES = 4 * 1024 * 1024;
 
+/** Some clients need an open window even for the empty frame that ends a request. */
+const REQUEST_AHEAD_BYTES = 64;
+
 export class UnaryCall extends GrpcCall<UnaryMethod> {
   #request: unknown = null;
 
   /** A unary call is allowed to finish during shutdown. */
   onDrain(): void {}
 
-  /** The handler never runs for a truncated request, so the call must finish here. */
+  /** The handler never runs for a request that is truncated or waits, so the call finishes here. */
   override onClose(): void {
     super.onClose();
-    if (this.stream.isClosed && !this.stream.hasClientEnded) this.finish(CANCELLED);
+    const isUnstarted = !this.stream.hasClientEnded || this.reader.hasMessage;
+    if (this.stream.isClosed && isUnstarted) this.finish(CANCELLED);
+  }
+
+  get uncountedBytesMax(): number {
+    const { memory } = this.method.service;
+    return memory?.uncountedBytesMax ?? memory?.smallBytesMax ?? Number.POSITIVE_INFINITY;
   }
 
   protected onMessage(message: unknown): void {
@@ -40,8 +48,7 @@ export class UnaryCall extends GrpcCall<UnaryMethod> {
   }
 
   #respond(): void {
-    // The call no longer waits for its client, so the memory budget must not abort it as stalled.
-    this.memory?.awaitClient?.(null);
+    this.onReceived();
     this.method.call(this.#request, this).then(
       (response) => {
         if (this.hasLargeResponse) return void this.#respondInChunks(response);
@@ -58,6 +65,10 @@ export class UnaryCall extends GrpcCall<UnaryMethod> {
 
   async #respondInChunks(response: object): Promise<void> {
     try {
+      // The results of a write come here even if they got no memory.
+      let whenRead = this.stream.whenRead();
+      for (; whenRead !== null && !this.isAborted; whenRead = this.stream.whenRead())
+        await whenRead;
       await this.sendLarge(response, this.method.service.turns, RESPONSE_AHEAD_BYTES);
       this.finish(this.isAborted ? CANCELLED : SUCCESS);
     } catch (error) {
@@ -67,6 +78,6 @@ export class UnaryCall extends GrpcCall<UnaryMethod> {
   }
 
   protected receiveCapacity(): number {
-    return DEFAULT_WINDOW;
+    return REQUEST_AHEAD_BYTES;
   }
 }

@@ -41,6 +41,7 @@ test("empty messages that wait to be read use up the window of their stream", as
     },
   });
   client.open(1, "Watch/Watch");
+  await client.frames();
   for (let part = 0; part < 5; part++) {
     client.send(FRAME.DATA, 0, 1, Buffer.alloc(DEFAULT_WINDOW / 5));
   }

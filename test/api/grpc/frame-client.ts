@@ -8,6 +8,7 @@ import type { MessageMemory } from "../../../src/api/grpc/calls";
 import { Http2Connection } from "../../../src/api/grpc/h2/connection";
 import { FLAG, FRAME } from "../../../src/api/grpc/h2/frames";
 import { encodeHeaders, HeaderDecoder } from "../../../src/api/grpc/h2/hpack";
+import type { CreditPool } from "../../../src/api/grpc/h2/intake";
 import type { Turns } from "../../../src/base/turns";
 
 export interface Frame {
@@ -46,7 +47,13 @@ export class FrameClient {
   private received: Uint8Array[] = [];
   private readonly decoder = new HeaderDecoder();
 
-  constructor(calls: Calls, memory?: MessageMemory, address?: string, turns?: Turns) {
+  constructor(
+    calls: Calls,
+    memory?: MessageMemory,
+    address?: string,
+    turns?: Turns,
+    pool?: CreditPool,
+  ) {
     const accept = etcdGrpc(calls, undefined, undefined, undefined, memory, turns);
     const transport = {
       write: (bytes: Uint8Array) => {
@@ -59,8 +66,10 @@ export class FrameClient {
         this.isEnded = true;
       },
     };
-    this.connection = new Http2Connection(transport, (stream, fields) =>
-      accept(stream, fields, null, address),
+    this.connection = new Http2Connection(
+      transport,
+      (stream, fields) => accept(stream, fields, null, address),
+      pool,
     );
     this.send(FRAME.SETTINGS, 0, 0);
   }

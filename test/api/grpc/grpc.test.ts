@@ -209,8 +209,9 @@ test("a call that is cancelled while waiting for backpressure never runs", async
 describe("a streaming call", () => {
   test("responds to requests as they arrive", async () => {
     const client = new FrameClient(echo);
+    await client.frames();
     client.open(1, WATCH);
-    expect(await client.frameNames()).toEqual(["SETTINGS 0", "WINDOW_UPDATE 0", "SETTINGS 0"]);
+    expect(await client.frameNames()).toEqual(["WINDOW_UPDATE 1"]);
     client.send(FRAME.DATA, 0, 1, Buffer.concat([framed(watchOf(4)), framed(watchOf(5))]));
     expect((await client.answers(1, "WatchResponse")).messages).toMatchObject([
       { watch_id: 4n },
@@ -266,6 +267,7 @@ describe("a streaming call", () => {
       },
     });
     client.open(1, WATCH);
+    await client.frames();
     const request = framed(encode("WatchRequest", { create_request: { key: Buffer.alloc(8000) } }));
     for (let at = 0; at < 8; at++) client.send(FRAME.DATA, 0, 1, request);
     expect(await client.frameNames()).not.toContain("WINDOW_UPDATE 1");

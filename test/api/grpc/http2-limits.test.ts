@@ -1,13 +1,10 @@
 import { describe, expect, spyOn, test } from "bun:test";
 import type { Calls } from "../../../src/api/etcd/calls";
 import { encode } from "../../../src/api/etcd/protocol/binary";
-import {
-  HEADER_BYTES_MAX,
-  IDLE_FRAMES_MAX,
-  STREAMS_MAX,
-} from "../../../src/api/grpc/h2/connection";
+import { HEADER_BYTES_MAX, IDLE_FRAMES_MAX } from "../../../src/api/grpc/h2/connection";
 import { HEADER_BLOCK_BYTES_MAX } from "../../../src/api/grpc/h2/frame-reader";
 import { ERROR, FLAG, FRAME, SETTING } from "../../../src/api/grpc/h2/frames";
+import { STREAMS_MAX } from "../../../src/api/grpc/h2/intake";
 import { testEtcd } from "../etcd/test-calls";
 import { FrameClient, framed, put, setting, settle, uint32 } from "./frame-client";
 
@@ -121,7 +118,8 @@ describe("a client that breaks the protocol", () => {
     const request = framed(
       encode("WatchRequest", { create_request: { key: Buffer.alloc(16_000) } }),
     );
-    for (let at = 0; at < 5; at++) client.send(FRAME.DATA, 0, 1, request);
+    // Until it reads the settings, a client has the default window besides the granted one.
+    for (let at = 0; at < 9; at++) client.send(FRAME.DATA, 0, 1, request);
     expect(await client.frameNames()).toContain("RST_STREAM 1");
   });
 });

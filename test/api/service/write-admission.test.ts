@@ -26,7 +26,6 @@ test.each([
   [SMALL, true, null],
   [SMALL + 1, true, 500],
   [0, false, 1000],
-  [SMALL, false, 1000],
   [SMALL + 1, false, 500],
 ])("a write of %i bytes, with open admission %p, may wait %p ms", async (bytes, isOpen, waitMs) => {
   const { call, steps } = admitting(isOpen);

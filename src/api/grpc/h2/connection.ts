@@ -18,26 +18,26 @@ import {
   WINDOW_MAX,
 } from "./frames";
 import { CompressionError, HeaderDecoder, type HeaderField } from "./hpack";
+import { CONNECTION_WINDOW, CreditPool, Intake, STREAMS_MAX } from "./intake";
 import { type RequestFields, requestFields } from "./request-fields";
 import { Sender, type Transport } from "./sender";
-import { Http2Stream, type StreamHandler } from "./stream";
+import { Http2Stream, type StreamHandler, type StreamOwner } from "./stream";
+import { Transfers } from "./transfers";
 
 /** Accepts a new stream. `fields` is null if the headers exceed `HEADER_BYTES_MAX`. */
 export type Accept = (stream: Http2Stream, fields: RequestFields | null) => StreamHandler;
 
-/** The maximum number of concurrent streams. A reset stream counts until its call finishes. */
-export const STREAMS_MAX = 10_000;
 /** The maximum size of a request's decoded header fields. */
 export const HEADER_BYTES_MAX = 16_384;
 /** The maximum number of control or empty frames per second without a response in between. */
 export const IDLE_FRAMES_MAX = 1_000;
-/** The receive window of the connection. It is replenished as data arrives. */
-const CONNECTION_WINDOW = 1_048_576;
 /** The largest valid value of `SETTINGS_MAX_FRAME_SIZE`. */
 const FRAME_SIZE_SETTING_MAX = 2 ** 24 - 1;
 
 export class Http2Connection {
   private readonly sender: Sender;
+  private readonly intake: Intake;
+  private readonly owner: StreamOwner;
   private readonly streams = new Map<number, Http2Stream>();
   private readonly decoder = new HeaderDecoder();
   private readonly reader = new FrameReader(this.onFrame.bind(this));
@@ -57,11 +57,16 @@ export class Http2Connection {
   constructor(
     transport: Transport,
     private readonly accept: Accept,
+    pool = new CreditPool(),
   ) {
     this.sender = new Sender(transport);
+    this.intake = new Intake(this.sender, this.streams, pool);
+    const { intake, removeStream } = this;
+    this.owner = { intake, removeStream, uploads: new Transfers(), downloads: new Transfers() };
     const { out } = this.sender;
     out.settings([
-      [SETTING.MAX_CONCURRENT_STREAMS, STREAMS_MAX],
+      [SETTING.MAX_CONCURRENT_STREAMS, intake.streamsMax],
+      [SETTING.INITIAL_WINDOW_SIZE, intake.window],
       [SETTING.MAX_HEADER_LIST_SIZE, HEADER_BYTES_MAX],
     ]);
     out.windowUpdate(0, CONNECTION_WINDOW - DEFAULT_WINDOW);
@@ -89,6 +94,7 @@ export class Http2Connection {
   /** Called when the client has disconnected. */
   lost(): void {
     this.state = "closed";
+    this.intake.close();
     for (const stream of this.streams.values()) stream.abort(null);
   }
 
@@ -104,9 +110,10 @@ export class Http2Connection {
 
   /**
    * Pings the client if nothing was received since the last call. Returns false if the previous
-   * ping got no response.
+   * ping got no response. It also returns the credit that the client has not used meanwhile.
    */
   isAlive(): boolean {
+    this.intake.trim();
     if (this.keepalive === "pinged") return false;
     if (this.keepalive === "idle") {
       this.keepalive = "pinged";
@@ -126,8 +133,8 @@ export class Http2Connection {
     if (this.state === "draining" && this.streams.size === 0) this.sender.end();
   }
 
-  private readonly removeStream = ({ id }: Http2Stream): void => {
-    this.streams.delete(id);
+  private readonly removeStream = ({ id, isLong }: Http2Stream): void => {
+    if (this.streams.delete(id)) this.intake.onStreamRemoved(isLong);
     this.endIfDrained();
   };
 
@@ -198,9 +205,8 @@ export class Http2Connection {
     if (data.length === 0 && !isLast) this.countIdleFrame();
     const stream = this.findStream(id);
     if (stream === null || stream.isClosed) return;
-    stream.receiveWindow -= payload.length;
     if (stream.hasClientEnded) stream.abort(ERROR.STREAM_CLOSED);
-    else if (stream.receiveWindow < 0) stream.abort(ERROR.FLOW_CONTROL_ERROR);
+    else if (!stream.consumeWindow(payload.length)) stream.abort(ERROR.FLOW_CONTROL_ERROR);
     else {
       stream.hasClientEnded = isLast;
       stream.handler?.onData(data, isLast);
@@ -230,7 +236,7 @@ export class Http2Connection {
     // GOAWAY was sent, so the client will retry this stream on another connection.
     if (this.state === "draining") return;
     this.lastAccepted = id;
-    const stream = new Http2Stream(id, this.sender, this.streamWindow, this.removeStream);
+    const stream = new Http2Stream(id, this.sender, this.streamWindow, this.owner);
     const request = this.parseRequest(fields);
     if (this.streams.size >= STREAMS_MAX) stream.abort(ERROR.REFUSED_STREAM);
     else if (fields !== null && request === null) stream.abort(ERROR.PROTOCOL_ERROR);
@@ -238,6 +244,7 @@ export class Http2Connection {
       this.streams.set(id, stream);
       stream.hasClientEnded = isLast;
       stream.handler = this.accept(stream, request);
+      this.intake.onStreamOpened();
       if (isLast) stream.handler.onData(NO_BYTES, true);
     }
   }

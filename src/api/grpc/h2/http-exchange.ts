@@ -15,6 +15,8 @@ export function serveHttp(
   fields: RequestFields,
   handler: HttpHandler,
 ): StreamHandler {
+  // The request may be a watch, or wait for a lock.
+  stream.markLong();
   const exchange = new HttpExchange(stream, fields);
   void exchange.run(handler);
   return exchange;
@@ -83,7 +85,7 @@ class HttpExchange implements StreamHandler {
         start: (controller) => {
           this.body = controller;
         },
-        pull: () => this.stream.allow(READING_WINDOW),
+        pull: () => this.stream.allow(0, READING_WINDOW),
         cancel: () => {
           this.body = null;
         },

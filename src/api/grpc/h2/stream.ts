@@ -1,6 +1,16 @@
 /** An HTTP/2 stream, which carries one request and its response. */
 import { DEFAULT_WINDOW, ERROR, type ErrorCode, FLAG, FRAME_BYTES_MAX, WINDOW_MAX } from "./frames";
+import type { Intake } from "./intake";
 import { type Sender, UNREAD_OF_STREAM_MAX } from "./sender";
+import type { Transfers } from "./transfers";
+
+/** What the streams of a connection share. */
+export interface StreamOwner {
+  readonly intake: Intake;
+  readonly uploads: Transfers;
+  readonly downloads: Transfers;
+  removeStream(stream: Http2Stream): void;
+}
 
 /** Receives the events of a stream. */
 export interface StreamHandler {
@@ -23,9 +33,16 @@ export class Http2Stream {
   handler: StreamHandler | null = null;
   /** Called after each frame of the response body, and when the empty queue gets a chunk. */
   onProgress: (() => void) | null = null;
-  /** How many bytes the client may still send. */
-  receiveWindow = DEFAULT_WINDOW;
+  /** Called once, when the whole response has been sent, or never will be. */
+  onClosed: (() => void) | null = null;
+  /** How many bytes the client may still send. It can be negative after the window has narrowed. */
+  receiveWindow: number;
+  /** See `markLong` and `setWaiting`. */
+  isLong = false;
+  isWaiting = false;
 
+  /** What remains of the last `allow`. */
+  private allowedBytes = 0;
   /** Chunks of the response body that wait for a flow-control window. */
   private readonly queue: Uint8Array[] = [];
   private queuedBytes = 0;
@@ -39,8 +56,37 @@ export class Http2Stream {
     private readonly sender: Sender,
     /** The send window. It can be negative after the client has reduced its initial window. */
     public sendWindow: number,
-    private readonly removeStream: (stream: Http2Stream) => void,
-  ) {}
+    private readonly owner: StreamOwner,
+  ) {
+    this.receiveWindow = owner.intake.window;
+  }
+
+  get uploads(): Transfers {
+    return this.owner.uploads;
+  }
+
+  get downloads(): Transfers {
+    return this.owner.downloads;
+  }
+
+  /** Marks a stream that may stay open for any time, so that the client may open another. */
+  markLong(): void {
+    if (this.isLong || this.isClosed) return;
+    this.isLong = true;
+    this.owner.intake.addLongStream();
+  }
+
+  /** Reports whether the request waits for the node, and can only be buffered meanwhile. */
+  setWaiting(isWaiting: boolean): void {
+    if (isWaiting === this.isWaiting || (isWaiting && this.isClosed)) return;
+    this.isWaiting = isWaiting;
+    this.owner.intake.countWaiting(isWaiting ? 1 : -1);
+  }
+
+  /** See `Intake.widen`. */
+  widenInitialWindow(): void {
+    this.owner.intake.widen();
+  }
 
   /** Sends a block of header fields. */
   headers(block: Uint8Array): void {
@@ -69,7 +115,7 @@ export class Http2Stream {
   end(trailers: Uint8Array): void {
     this.sender.resumeNext();
     this.trailers = trailers;
-    if (this.isClosed) this.removeStream(this);
+    if (this.isClosed) this.owner.removeStream(this);
     else this.sender.add(this);
   }
 
@@ -83,7 +129,7 @@ export class Http2Stream {
     this.close();
     this.handler?.onClose();
     // The call has already finished, so `end` will not be called again to remove the stream.
-    if (this.trailers !== null) this.removeStream(this);
+    if (this.trailers !== null) this.owner.removeStream(this);
   }
 
   /** See `Sender.whenRead`. */
@@ -100,11 +146,33 @@ export class Http2Stream {
     });
   }
 
-  /** Raises the receive window to `bytes`. Small increases are skipped to save frames. */
-  allow(bytes: number): void {
-    const more = bytes - this.receiveWindow;
-    if (this.isClosed || this.hasClientEnded || more < DEFAULT_WINDOW / 2) return;
-    this.receiveWindow = bytes;
+  /** Counts received data. Returns false if the client has exceeded its window. */
+  consumeWindow(bytes: number): boolean {
+    const { intake } = this.owner;
+    this.receiveWindow -= bytes;
+    this.allowedBytes -= bytes;
+    if (this.receiveWindow >= 0) return true;
+    // The client may not have learned yet that the window has narrowed.
+    if (this.receiveWindow < intake.window - DEFAULT_WINDOW) return false;
+    return !this.isWaiting || intake.toleratesOverdraft(Math.min(bytes, -this.receiveWindow));
+  }
+
+  /** Lets the client send `bytes`, and half to all of `aheadBytes` more, which saves frames. */
+  allow(bytes: number, aheadBytes: number): void {
+    this.allowedBytes = bytes + aheadBytes;
+    if (this.receiveWindow < bytes + aheadBytes / 2) this.raiseWindow();
+  }
+
+  /** Applies a change of the initial window, which must not take back what `allow` has granted. */
+  resizeReceiveWindow(change: number): void {
+    this.receiveWindow += change;
+    this.raiseWindow();
+  }
+
+  private raiseWindow(): void {
+    const more = this.allowedBytes - this.receiveWindow;
+    if (this.isClosed || this.hasClientEnded || this.allowedBytes <= 0 || more <= 0) return;
+    this.receiveWindow = this.allowedBytes;
     this.sender.out.windowUpdate(this.id, more);
     this.sender.schedule();
   }
@@ -155,7 +223,7 @@ export class Http2Stream {
     // Reset the stream so that a client that is still sending stops (RFC 9113, section 8.1).
     if (!this.hasClientEnded) this.sender.out.reset(this.id, ERROR.NO_ERROR);
     this.close();
-    this.removeStream(this);
+    this.owner.removeStream(this);
   }
 
   /** Drops what isn't sent yet. */
@@ -164,7 +232,9 @@ export class Http2Stream {
     this.queue.length = 0;
     this.count(-this.queuedBytes);
     this.sender.remove(this);
+    this.setWaiting(false);
     this.notifyWritable();
+    this.onClosed?.();
   }
 
   private count(bytes: number): void {

@@ -35,7 +35,7 @@ export interface Outcome {
   readonly body: () => string;
   /** Like `body`, but incremental. It is used for a large result. */
   readonly pieces?: () => Iterable<string>;
-  /** Set if the result is large. Call it when the outcome has been sent or dropped. */
+  /** Set if the result holds memory. Call it when the outcome has been sent or dropped. */
   readonly release?: Release | undefined;
 }
 

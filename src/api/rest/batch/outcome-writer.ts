@@ -24,7 +24,7 @@ export interface WriteListener {
 export class OutcomeWriter {
   readonly #clock: Clock;
   readonly #small: Completed[] = [];
-  /** Large outcomes hold a share of the memory budget. Small ones overtake them. */
+  /** Large outcomes are written in chunks. Small and medium ones overtake them. */
   readonly #large: Completed[] = [];
   /** Lines that are no outcomes. Equal ones are sent only once. */
   readonly #lines = new Set<string>();
@@ -32,8 +32,8 @@ export class OutcomeWriter {
   /** Null for as long as further operations can start. */
   #lastLine: string | null = null;
   #listener: WriteListener | null = null;
-  /** Frees the memory of the large outcome that was written last. */
-  #releaseWritten: Release | undefined;
+  /** The memory of the outcomes in the chunk that was written last. */
+  readonly #written: Release[] = [];
   /** The rest of the first large outcome, once a part of it has been written. */
   #unfinishedLine: Iterator<string, string> | null = null;
   #writer: BodyWriter | null = null;
@@ -80,8 +80,9 @@ export class OutcomeWriter {
 
   add(position: number, outcome: Outcome): void {
     this.#running -= 1;
+    const isLarge = outcome.release !== undefined && !outcome.release.isMedium;
     if (this.#isClosed) outcome.release?.();
-    else (outcome.release === undefined ? this.#small : this.#large).push({ position, outcome });
+    else (isLarge ? this.#large : this.#small).push({ position, outcome });
     if (this.#writer !== null) outcome.release?.awaitClient?.(this.#writer.abort);
     this.#onCompleted?.();
   }
@@ -93,7 +94,10 @@ export class OutcomeWriter {
   async body(): Promise<string | ReadableStream<Uint8Array>> {
     await this.#whenReady();
     const first = this.#takeSmall();
-    if (this.#isDone) return first;
+    if (this.#isDone) {
+      this.#releaseWritten();
+      return first;
+    }
     const body = this.stream();
     if (first !== "") this.#writer?.write(utf8Bytes(first));
     return body;
@@ -138,8 +142,7 @@ export class OutcomeWriter {
   async #writeNext(writer: BodyWriter): Promise<void> {
     this.#awaitClient(writer);
     if (writer.writeRest()) return;
-    this.#releaseWritten?.();
-    this.#releaseWritten = undefined;
+    this.#releaseWritten();
     await (this.#hasUnsent ? nextTurn(this.#clock) : this.#whenReady());
     if (writer.isClosed) return;
     const small = this.#unfinishedLine === null ? this.#takeSmall() : "";
@@ -149,9 +152,14 @@ export class OutcomeWriter {
     this.#listener?.onWritten();
   }
 
-  /** The large outcomes wait for the same client, so its progress counts for all of them. */
+  #releaseWritten(): void {
+    if (this.#written.length > 0) for (const release of this.#written.splice(0)) release();
+  }
+
+  /** The outcomes wait for the same client, so its progress counts for all of them. */
   #awaitClient({ abort }: BodyWriter): void {
-    this.#releaseWritten?.awaitClient?.(abort);
+    for (const release of this.#written) release.awaitClient?.(abort);
+    for (const { outcome } of this.#small) outcome.release?.awaitClient?.(abort);
     for (const { outcome } of this.#large) outcome.release?.awaitClient?.(abort);
   }
 
@@ -166,6 +174,7 @@ export class OutcomeWriter {
     for (const completed of this.#small) {
       if (text.length >= CHUNK_LENGTH) break;
       text += lineOf(completed);
+      if (completed.outcome.release) this.#written.push(completed.outcome.release);
       taken += 1;
     }
     this.#small.splice(0, taken);
@@ -183,7 +192,8 @@ export class OutcomeWriter {
       text += piece.value;
       if (!piece.done) continue;
       this.#unfinishedLine = null;
-      this.#releaseWritten = this.#large.shift()?.outcome.release;
+      this.#large.shift();
+      if (completed.outcome.release) this.#written.push(completed.outcome.release);
       break;
     }
     return text;
@@ -191,7 +201,8 @@ export class OutcomeWriter {
 
   #close(): void {
     this.#isClosed = true;
-    this.#releaseWritten?.();
+    this.#releaseWritten();
+    for (const { outcome } of this.#small) outcome.release?.();
     for (const { outcome } of this.#large.splice(0)) outcome.release?.();
     this.#listener?.onClosed();
   }

@@ -7,6 +7,7 @@ import {
   BATCH_BYTES_MAX,
   BATCH_OPERATIONS_MAX,
   BATCH_SMALL_RESULTS_BYTES_MAX,
+  SMALL_BODY_BYTES_MAX,
 } from "../../../model/limits";
 import { httpBodyBytesMax } from "../../../model/request-limits";
 import type { Service } from "../../service/service";
@@ -42,11 +43,14 @@ export function batchRoutes(service: Service, replies: Replies, rules: RequestRu
     const options = writeOptions(write);
     assertBodySize(options.bodyBytes ?? 0, bodyBytesMax);
     const dueMs = clock.nowMs() + options.timeoutMs;
-    const release = await service.admitBody(credentials, options, "accessesKeys");
+    const admit = () => service.admitBody(credentials, options, "accessesKeys");
+    // As for a single write, a large body reserves memory before it is read, and others afterwards.
+    let release = (options.bodyBytes ?? 0) > SMALL_BODY_BYTES_MAX ? await admit() : undefined;
     let lines: readonly string[];
     let timeoutMs: number;
     try {
       const { bytes, text } = await readJsonText(request, clock, release);
+      release ??= await admit();
       lines = splitOperations(text);
       const isOneOperation = lines.length === 1 && /\}\r?\n?$/.test(text.slice(-3));
       assertBodySize(bytes, isOneOperation ? bodyBytesMax : BATCH_BYTES_MAX);
@@ -65,6 +69,7 @@ export function batchRoutes(service: Service, replies: Replies, rules: RequestRu
       options: {
         timeoutMs,
         connection: request,
+        countsResponse: true,
         allowance: { bytes: BATCH_SMALL_RESULTS_BYTES_MAX },
       },
       getBytesMax: getBytesMaxOf(write.query),

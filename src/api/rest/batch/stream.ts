@@ -10,6 +10,8 @@ import {
   BATCH_SMALL_RESULTS_BYTES_MAX,
   BATCH_STREAM_PENDING_BYTES_MAX,
   BATCH_STREAM_PENDING_MAX,
+  SMALL_BODY_BYTES_MAX,
+  UNCOUNTED_BYTES_MAX,
 } from "../../../model/limits";
 import type { Release } from "../../../model/shares";
 import type { CallOptions, Credentials, Service } from "../../service/service";
@@ -64,7 +66,12 @@ export class OpenBatch {
     if (service.node.status.leaving) throw shuttingDown();
     this.#releaseSlot = service.openStream(credentials, "batch", (error) => this.#evict(error));
     this.#sentCredentials = rules.credentialsOf(request);
-    this.#options = { timeoutMs, connection: request, allowance: this.#allowance };
+    this.#options = {
+      timeoutMs,
+      connection: request,
+      allowance: this.#allowance,
+      countsResponse: true,
+    };
     this.#outcomes = new OutcomeWriter(service.clock);
     this.body = this.#outcomes.stream({
       preface: () => this.#changedHeaders(),
@@ -114,7 +121,9 @@ export class OpenBatch {
     assertServing(service, this.request);
     const admitted = authenticate(service, this.request, this.#sentCredentials);
     const credentials = admitted instanceof Promise ? await admitted : admitted;
-    if (this.#hasEnded) return;
+    const release =
+      bytes > UNCOUNTED_BYTES_MAX ? await this.#reserve(credentials, bytes) : undefined;
+    if (this.#hasEnded) return release?.();
     const refuse = (error: unknown) => rules.refuse(error, this.request);
     const { getBytesMax } = this;
     const batch = { service, credentials, options: this.#options, getBytesMax, refuse };
@@ -125,12 +134,19 @@ export class OpenBatch {
       const position = this.#positions++;
       void runOperation(batch, line).then((outcome) => {
         if (--running === 0) {
+          release?.();
           this.#completedBytes += bytes;
           rules.count(200, startedAtMs);
         }
         this.#outcomes.add(position, outcome);
       });
     }
+  }
+
+  #reserve(credentials: Credentials, bytes: number): Promise<Release | undefined> {
+    // The line feed of the longest line would make it large.
+    const options = { ...this.#options, bodyBytes: Math.min(bytes, SMALL_BODY_BYTES_MAX) };
+    return this.environment.service.admitBody(credentials, options, "accessesKeys");
   }
 
   get #isFull(): boolean {
@@ -149,7 +165,7 @@ export class OpenBatch {
 
   #onWritten(): void {
     if (!this.#outcomes.hasSmallUnsent) {
-      // Without this refill, the results of a client that does not read soon count as large.
+      // Without this refill, the results of a client that does not read soon count as medium.
       this.#allowance.bytes = BATCH_SMALL_RESULTS_BYTES_MAX;
       this.#pendingBytes -= this.#completedBytes;
       this.#completedBytes = 0;

@@ -207,18 +207,21 @@ export class KeyController {
       return txnRequest(write, txn);
     };
     const limits = hasStoredValues(write.request) && storedValueLimits(this.limits);
-    const options = { ...writeOptions(write), ...limits };
+    const options = { ...writeOptions(write), ...limits, countsResponse: true };
     const result = await this.service.call(write.credentials, { kind: "txn", read }, options);
     return this.json(txnJsonPieces(txn, result), result, result.release);
   }
 
-  /** Streams the response if `release` is set, which marks it as large. If not, sends it whole. */
+  /** Streams a large response. The socket's buffer takes any other whole. */
   private json(
     texts: Iterable<string>,
     metadata: ReplyMetadata,
     release: ReadContext["release"],
   ): Response {
-    if (release === undefined) return this.replies.json([...texts].join(""), metadata);
+    if (release === undefined || release.isMedium) {
+      release?.();
+      return this.replies.json([...texts].join(""), metadata);
+    }
     const body = chunkStream({ chunks: encodeChunks(texts), release }, this.clock);
     return this.replies.body(body, { ...metadata, type: JSON_TYPE });
   }

@@ -207,7 +207,7 @@ describe("POST /v1/batch?stream=true", () => {
     expect((await budgetOf(made, "batch_streams")).used).toBe(0);
   });
 
-  test("counts unread results as large responses, and frees them at a disconnect", async () => {
+  test("counts unread results as medium responses, and frees them at a disconnect", async () => {
     const made = testApi();
     await made.node.put([["a", "x".repeat(10_000)]]);
     const stream = await openStream(made.api);
@@ -215,9 +215,9 @@ describe("POST /v1/batch?stream=true", () => {
       stream.send({ get: "a", consistency: "stale" });
       await turns(1);
     }
-    expect((await budgetOf(made, "large_responses")).used).toBeGreaterThan(400_000);
+    expect((await budgetOf(made, "medium_responses")).used).toBeGreaterThan(400_000);
     await stream.disconnect();
-    expect((await budgetOf(made, "large_responses")).used).toBe(0);
+    expect((await budgetOf(made, "medium_responses")).used).toBe(0);
     expect((await budgetOf(made, "batch_streams")).used).toBe(0);
   });
 

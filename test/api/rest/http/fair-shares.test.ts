@@ -6,6 +6,7 @@ import { STALL_MS } from "../../../../src/actors/requests/budget";
 import type { AuditRecord } from "../../../../src/api/service/service";
 import { INSPECTION_STREAMS_MAX } from "../../../../src/model/limits";
 import { healthyDiagnostics, stubMonitor } from "../../../observe/static-diagnostics";
+import { inspect } from "../../../support/inspect";
 import { until } from "../../../support/until";
 import { type TestApiOptions, testApi } from "../test-api";
 
@@ -204,22 +205,76 @@ describe("large responses", () => {
   });
 
   test.each([
-    ["many small results", { get: "small" }],
-    ["the results of writes", { txn: { then: [{ set: "a", value: 1 }, { get: "large" }] } }],
-  ])("count %s, which all arrive", async (_, line) => {
+    ["many small results", { get: "small" }, "medium_responses"],
+    [
+      "the results of writes",
+      { txn: { then: [{ set: "a", value: 1 }, { get: "large" }] } },
+      "large_responses",
+    ],
+  ])("count %s, which all arrive", async (_, line, name) => {
     const { as, budget, node } = shared({ largeBytesMax: 100_000 });
     await node.put([
       ["small", "v".repeat(60_000)],
       ["large", LARGE],
     ]);
     const response = await as("hog", "/v1/batch?timeout=60s", batch(line));
-    await until(() => budget("large_responses")?.used > 0);
-    expect(budget("large_responses")?.used).toBeLessThan(250_000);
+    await until(() => budget(name)?.used > 0);
+    expect(budget(name)?.used).toBeLessThan(250_000);
     const lines = (await response.text()).trim().split("\n");
     expect(
       lines.filter((one) => JSON.parse(one).status === 200 && one.length > 60_000),
     ).toHaveLength(16);
-    expect(budget("large_responses")?.used).toBe(0);
+    expect(budget(name)?.used).toBe(0);
+  });
+});
+
+describe("medium requests", () => {
+  const value = "v".repeat(30_000);
+  test.each([
+    ["/set", { key: "k", value }],
+    ["/v1/txn", { then: [{ set: "k", value }] }],
+    ["/v1/batch", { set: "k", value }],
+    ["/v1/batch?stream=true", { set: "k", value }],
+  ])("to %s wait for memory, and small ones do not", async (path, json) => {
+    const { as, budget, node, post } = shared({ largeBytesMax: 50_000 });
+    const body = `${JSON.stringify(json)}\n`;
+    const init = { method: "POST", body, headers: { "content-length": `${body.length}` } };
+    const thaw = node.freeze();
+    const writes = [1, 2, 3, 4, 5].map(async () => (await as("hog", path, init)).text());
+    await until(() => inspect(node.simulated).proposals.mediumBodies.waiting === 3);
+    const small = post("hog", "/set", { key: "small", value: 1 });
+    await until(() => budget("writes").used === 3);
+    expect(budget("medium_requests").used).toBe(2 * body.length);
+    thaw();
+    for (const text of await Promise.all(writes)) expect(text).toContain('"revision"');
+    expect([(await small).status, node.projection.revision]).toEqual([200, 6]);
+    expect(budget("medium_requests").used).toBe(0);
+  });
+
+  test("share the limit for waiting bodies with large ones, but keep a part of it", async () => {
+    const { as, node, setLarge } = shared({ largeBytesMax: 1, waitingBytesMax: 200_000 });
+    const { admission, mediumBodies } = inspect(node.simulated).proposals;
+    const thaw = node.freeze();
+    const large = [setLarge("hog"), setLarge("hog")];
+    await until(() => admission.waiting === 2);
+    const init = { method: "PUT", body: value, headers: { "content-length": `${value.length}` } };
+    const medium = [1, 2, 3, 4].map(() => as("hog", "/v1/kv/k", init));
+    expect([(await medium[3]).status, mediumBodies.waiting]).toEqual([429, 2]);
+    thaw();
+    const responses = await Promise.all([...large, ...medium.slice(0, 3)]);
+    expect(responses.filter(({ ok }) => !ok)).toEqual([]);
+  });
+
+  test("hold the memory of a response only until the server has it", async () => {
+    const { as, budget, node, post } = shared({ largeBytesMax: 50_000 });
+    await node.put([["k", value]]);
+    const reads = ["/v1/kv/k", "/v1/kv?prefix=k", "/v1/history?key=k", "/v1/kv/k"];
+    const responses = await Promise.all([
+      ...reads.map((path) => as("hog", path)),
+      post("hog", "/v1/txn", { then: [{ set: "a", value: 1 }, { get: "k" }] }),
+    ]);
+    expect(responses.map(({ status }) => status)).toEqual([200, 200, 200, 200, 200]);
+    expect(budget("medium_responses").used).toBe(0);
   });
 });
 

@@ -1,0 +1,302 @@
+/** Bursts on the etcd port wait through flow control, within the budgets, and starve no one. */
+import { expect, spyOn, test } from "bun:test";
+import { gzipSync } from "node:zlib";
+import { STALL_MS } from "../../../src/actors/requests/budget";
+import { Gateway } from "../../../src/api/etcd/gateway";
+import { messageMemory } from "../../../src/api/etcd/message-memory";
+import { encode } from "../../../src/api/etcd/protocol/binary";
+import { STATUS } from "../../../src/api/grpc/calls";
+import { DEFAULT_WINDOW } from "../../../src/api/grpc/h2/frames";
+import {
+  CALL_BYTES,
+  CALLS_MIN,
+  CreditPool,
+  NARROW_WINDOW,
+  WIDE_WINDOW_BYTES,
+} from "../../../src/api/grpc/h2/intake";
+import { Seeded } from "../../../src/simulation/runtime/seeded";
+import { inspect } from "../../support/inspect";
+import { until } from "../../support/until";
+import { FrameClient, framed, put } from "../grpc/frame-client";
+import { PacedClient } from "../grpc/paced-client";
+import { testEtcd } from "./test-calls";
+
+const BUDGET_BYTES = 200_000;
+const MEMORY_BUDGETS = /^(medium|large)_/;
+const key = Buffer.from("k");
+const get = encode("RangeRequest", { key });
+const GZIP = { fields: { "grpc-encoding": "gzip" } };
+const CAMPAIGN = { fields: { ":path": "/v3electionpb.Election/Campaign" } };
+const times = <T>(count: number, make: (at: number) => T) =>
+  Array.from({ length: count }, (_, at) => make(at));
+
+function bursting(limits = {}, pool = new CreditPool(), nodes = 1) {
+  const etcd = testEtcd({ nodes, limits: { largeBytesMax: BUDGET_BYTES, ...limits } });
+  const clients: PacedClient[] = [];
+  const peaks: Record<string, number> = {};
+  const budgets = () =>
+    etcd.node.handle.status.budgets().filter(({ name }) => MEMORY_BUDGETS.test(name));
+  const used = (name: string) => budgets().find((one) => one.name === name).used;
+  const connect = (options = {}) => {
+    const memory = messageMemory(etcd.service);
+    const frames = new FrameClient(etcd.calls, memory, `client-${clients.length}`, undefined, pool);
+    clients.push(new PacedClient(frames, options));
+    return clients.at(-1);
+  };
+  const exchange = async (rounds = 1) => {
+    for (let round = 0; round < rounds; round++) {
+      await Promise.all(clients.map((client) => client.exchange()));
+      for (const { name, used } of budgets()) peaks[name] = Math.max(peaks[name] ?? 0, used);
+    }
+  };
+  const runUntil = (isDone: () => boolean) => until(() => exchange().then(isDone));
+  const finish = (...some: PacedClient[]) => runUntil(() => some.every(({ isDone }) => isDone));
+  const isIdle = () => budgets().every((budget) => budget.used === 0);
+  return { ...etcd, connect, exchange, finish, isIdle, peaks, pool, runUntil, used };
+}
+
+const statusesOf = (...clients: PacedClient[]) => [
+  ...new Set(clients.flatMap(({ calls }) => calls.map(({ status }) => status))),
+];
+
+test.each([1, 2, 3])("a mixed burst with cancellations loses no call (seed %i)", async (seed) => {
+  const random = new Seeded(`burst-${seed}`);
+  const made = bursting({ proposalsMax: 8, admissionWaitersMax: 1000 }, new CreditPool(4 << 20));
+  const clients = times(3, () => made.connect());
+  await made.put("k", "v");
+  for (const _ of times(150, Number)) {
+    const bytes = random.pick([1, 2040, 2100, 10_000, 60_000, 65_530, 100_000]);
+    const [path, request, options] = random.pick([
+      ["KV/Put", put(bytes)],
+      ["KV/Put", gzipSync(put(bytes), { level: random.pick([0, 9]) }), GZIP],
+      ["KV/Put", encode("PutRequest", { key, value: new Uint8Array(bytes), prev_kv: true })],
+      ["KV/Range", get],
+      ["KV/RangeStream", get],
+    ]);
+    random.pick(clients).call(path, request, options);
+  }
+  const cancelled = new Set();
+  await made.runUntil(() => {
+    const client = random.pick(clients);
+    const call = random.pick(client.calls);
+    if (call?.id > 0 && call.status === null) client.cancel(cancelled.add(call) && call);
+    return clients.every(({ isDone }) => isDone);
+  });
+  const others = clients.flatMap(({ calls }) => calls).filter((call) => !cancelled.has(call));
+  expect(others.filter(({ status }) => status !== STATUS.OK)).toEqual([]);
+  await made.runUntil(made.isIdle);
+  for (const { frames } of clients) frames.connection.lost();
+  expect(made.pool.freeBytes).toBe(made.pool.capacity);
+});
+
+test.each([1_000, 10_000, 60_000, 200_000])(
+  "puts of %i bytes wait instead of being refused",
+  async (bytes) => {
+    const made = bursting({ proposalsMax: 4, admissionWaitersMax: 4 });
+    const client = made.connect();
+    const resume = made.node.freeze();
+    times(60, () => client.call("KV/Put", put(bytes)));
+    await made.exchange(10);
+    expect(statusesOf(client)).toEqual([null]);
+    expect(client.sentBytes).toBeLessThan(BUDGET_BYTES + bytes + 60 * DEFAULT_WINDOW);
+    resume();
+    await made.finish(client);
+    expect(statusesOf(client)).toEqual([STATUS.OK]);
+    expect(Math.max(...Object.values(made.peaks))).toBeLessThan(BUDGET_BYTES + bytes + 100);
+  },
+);
+
+test("a follower sends a put again that the leader has refused for lack of a slot", async () => {
+  const made = bursting({}, undefined, 3);
+  const { proposals } = inspect(made.node.cluster.leader());
+  using submit = spyOn(proposals, "submit");
+  submit.mockImplementationOnce(({ settle }) => settle(proposals.overloaded));
+  const { header } = await made.put("k", "v");
+  expect([submit.mock.calls.length, made.node.items.size, header.revision]).toEqual([2, 1, 2]);
+});
+
+test("a client that ignores the narrow window loses the calls that exceed it", async () => {
+  const made = bursting();
+  const client = made.connect();
+  made.node.freeze();
+  await made.exchange();
+  Object.defineProperty(client, "initialWindow", { get: () => DEFAULT_WINDOW, set() {} });
+  times(120, () => client.call("KV/Put", put(60_000)));
+  await made.exchange(20);
+  const buffered = client.calls.filter(({ status }) => status === null).length * 60_000;
+  expect(statusesOf(client)).toContain("reset");
+  expect(buffered).toBeLessThan(2 * WIDE_WINDOW_BYTES);
+});
+
+test("the initial window is wide only with credit, and while few calls wait", async () => {
+  const made = bursting({}, new CreditPool(3 * WIDE_WINDOW_BYTES));
+  const [first, second] = [made.connect(), made.connect()];
+  for (const client of [first, second]) client.call("KV/Put", put(10_000));
+  await made.finish(first, second);
+  expect([first.initialWindow, second.initialWindow]).toEqual([DEFAULT_WINDOW, NARROW_WINDOW]);
+
+  const resume = made.node.freeze();
+  times(200, () => first.call("KV/Put", put(60_000)));
+  await made.exchange(30);
+  expect([first.initialWindow, first.openStreams]).toEqual([NARROW_WINDOW, 200]);
+  expect(first.sentBytes).toBeLessThan(BUDGET_BYTES + WIDE_WINDOW_BYTES + 200 * NARROW_WINDOW);
+  resume();
+  await made.finish(first);
+  expect(statusesOf(first)).toEqual([STATUS.OK]);
+
+  for (const _ of times(2, Number)) first.frames.connection.isAlive();
+  expect(made.pool.freeBytes).toBe(made.pool.capacity);
+});
+
+test("connections share a limit of calls, which locks and streams do not use up", async () => {
+  const made = bursting({}, new CreditPool(64 * CALL_BYTES));
+  const clients = times(3, () => made.connect());
+  const resume = made.node.freeze();
+  for (const client of clients) times(150, () => client.call("KV/Put", put()));
+  await made.exchange(10);
+  const open = clients.reduce((sum, { openStreams }) => sum + openStreams, 0);
+  expect(open).toBeWithin(3 * CALLS_MIN + 1, 3 * CALLS_MIN + 64 + 1);
+  resume();
+  await made.finish(...clients);
+  expect(statusesOf(...clients)).toEqual([STATUS.OK]);
+
+  const late = made.connect();
+  const value = Buffer.alloc(3000);
+  const leases = [];
+  for (const _ of times(2 * CALLS_MIN, Number)) leases.push(BigInt(await made.node.grant(60_000)));
+  const locks = leases.map((lease) =>
+    late.call("", encode("CampaignRequest", { name: key, lease, value }), CAMPAIGN),
+  );
+  const watch = encode("WatchRequest", { create_request: { key } });
+  times(2 * CALLS_MIN, () => late.call("Watch/Watch", watch, { ends: false }));
+  const last = late.call("KV/Put", put(60_000));
+  await made.runUntil(() => last.status !== null && locks.some(({ status }) => status !== null));
+  expect([last.status, locks.filter(({ status }) => status === null).length]).toEqual([
+    STATUS.OK,
+    locks.length - 1,
+  ]);
+  await made.runUntil(made.isIdle);
+});
+
+test("renewals, health checks, watches and reads pass a burst on their connection", async () => {
+  const made = bursting();
+  const client = made.connect();
+  const renewal = encode("LeaseKeepAliveRequest", {
+    ID: BigInt(await made.node.grant(60_000)),
+  });
+  const renewals = client.call("Lease/LeaseKeepAlive", renewal, { ends: false });
+  client.call("KV/Put", put(10_000));
+  await made.finish(client);
+  // Another client holds all the memory.
+  const stalled = times(12, () => made.connect());
+  for (const other of stalled) other.isStalled = true;
+  for (const other of stalled) times(5, () => other.call("KV/Put", put(60_000)));
+  await made.exchange(10);
+  const thaw = made.node.freeze();
+  const puts = times(100, () => client.call("KV/Put", put(60_000)));
+  await made.runUntil(() => client.initialWindow === NARROW_WINDOW);
+
+  const before = renewals.receivedBytes;
+  renewals.unsent = Buffer.concat(times(300, () => framed(renewal)));
+  const watch = client.call("Watch/Watch", encode("WatchRequest", { create_request: { key } }), {
+    ends: false,
+  });
+  const health = client.call("", new Uint8Array(), {
+    fields: { ":path": "/grpc.health.v1.Health/Check" },
+  });
+  const read = client.call(
+    "KV/Range",
+    encode("RangeRequest", { key, serializable: true, keys_only: true }),
+  );
+  await made.runUntil(
+    () => health.status !== null && read.status !== null && renewals.unsent.length === 0,
+  );
+  expect([health.status, read.status, puts.at(-1).status]).toEqual([STATUS.OK, STATUS.OK, null]);
+  thaw();
+  await made.runUntil(() => watch.receivedBytes > 0 && renewals.receivedBytes > 200 * before);
+});
+
+test("partly received messages give up their memory for another client", async () => {
+  const made = bursting();
+  const stalled = times(12, () => made.connect());
+  for (const client of stalled) {
+    client.isStalled = true;
+    client.call("KV/Put", put(60_000));
+  }
+  await made.runUntil(() => made.used("medium_requests") >= BUDGET_BYTES + 60_000);
+  const other = made.connect();
+  other.call("KV/Put", put(60_000));
+  await made.runUntil(() => {
+    made.node.run(STALL_MS);
+    return other.isDone;
+  });
+  expect(statusesOf(other)).toEqual([STATUS.OK]);
+  expect(statusesOf(...stalled)).toContain(STATUS.RESOURCE_EXHAUSTED);
+});
+
+const value = new Uint8Array(60_000);
+const READS = [
+  ["KV/Range", get],
+  ["KV/RangeStream", get],
+  ["KV/Txn", encode("TxnRequest", { success: [{ request_range: { key } }] })],
+  [
+    "KV/Txn",
+    encode("TxnRequest", {
+      success: [{ request_put: { key: Buffer.from("a") } }, { request_range: { key } }],
+    }),
+  ],
+  ["KV/Put", encode("PutRequest", { key, ignore_value: true, prev_kv: true })],
+  [
+    "KV/DeleteRange",
+    (at) => encode("DeleteRangeRequest", { key: Buffer.from(`d${at}`), prev_kv: true }),
+  ],
+] as const;
+
+test.each(READS)(
+  "unread responses of %s (%#) stay within the budget, and delay no other client",
+  async (path, request) => {
+    const made = bursting();
+    await made.node.put([
+      ["k", "v".repeat(value.length)],
+      ...times(12, (at) => [`d${at}`, "v".repeat(value.length)]),
+    ]);
+    const fields = { token: await made.enableAuth() };
+    const [deaf, other] = [made.connect({ reads: false }), made.connect()];
+    times(12, (at) =>
+      deaf.call(path, typeof request === "function" ? request(at) : request, { fields }),
+    );
+    await made.runUntil(() => made.used("medium_responses") >= BUDGET_BYTES);
+    await made.exchange(10);
+    expect(made.used("medium_responses")).toBeLessThan(BUDGET_BYTES + 61_000);
+
+    times(5, () => other.call("KV/Range", get, { fields }));
+    await made.finish(other);
+    expect([statusesOf(other), statusesOf(deaf)]).toEqual([[STATUS.OK], [null]]);
+    deaf.frames.connection.lost();
+    await made.runUntil(made.isIdle);
+  },
+);
+
+test("the gateway's writes wait for memory, and its responses hold it over HTTP/2", async () => {
+  const made = bursting({ admissionWaitersMax: 2 });
+  const gateway = new Gateway(made.service, made.calls);
+  const post = (path: string, body: object, isHttp2 = false) =>
+    gateway.handle(
+      new Request(`http://a/v3/kv/${path}`, { method: "POST", body: JSON.stringify(body) }),
+      "a",
+      isHttp2,
+    );
+  const resume = made.node.freeze();
+  const puts = times(20, () => post("put", { key: "aw==", value: "A".repeat(60_000) }));
+  await made.exchange(10);
+  expect(made.used("medium_requests")).toBeWithin(BUDGET_BYTES, BUDGET_BYTES + 61_000);
+  resume();
+  expect([...new Set((await Promise.all(puts)).map(({ status }) => status))]).toEqual([200]);
+
+  await post("range", { key: "aw==" });
+  expect(made.isIdle()).toBe(true);
+  const response = await post("range", { key: "aw==" }, true);
+  expect(made.used("medium_responses")).toBeGreaterThan(45_000);
+  await response.text();
+  expect(made.isIdle()).toBe(true);
+});
