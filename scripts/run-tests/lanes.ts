@@ -5,6 +5,7 @@ import type { Step } from "./step";
 export const RUN_ALONE: readonly string[] = [
   "etcd/watch-survival",
   "faults/batch-streams",
+  "faults/bursts",
   "faults/call-flood",
   "faults/client-recovery",
   "faults/expiring-keys",
