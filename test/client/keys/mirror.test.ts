@@ -2,7 +2,10 @@
 import { afterEach, expect, test } from "bun:test";
 import type { ClientEvent } from "../../../src/client";
 import { startBalsa, type TestBalsa } from "../../../src/simulation/testing";
+import { silenceFailureLog } from "../../support/failure-log";
 import { readPage } from "../../support/markdown";
+
+silenceFailureLog();
 
 let balsa: TestBalsa;
 afterEach(() => balsa.close());

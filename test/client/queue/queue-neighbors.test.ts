@@ -2,6 +2,9 @@
 import { afterEach, beforeEach, expect, test } from "bun:test";
 import { QUEUE_FOLDERS } from "../../../src/client/keys/queue-keys";
 import { startBalsa, type TestBalsa } from "../../../src/simulation/testing";
+import { silenceFailureLog } from "../../support/failure-log";
+
+silenceFailureLog();
 
 let balsa: TestBalsa;
 beforeEach(async () => {

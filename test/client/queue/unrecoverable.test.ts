@@ -1,7 +1,10 @@
 /** `UnrecoverableError`, on one simulated node. */
 import { expect, test } from "bun:test";
 import { type ActiveJob, UnrecoverableError } from "../../../src/client";
+import { silenceFailureLog } from "../../support/failure-log";
 import { atLevel5, startStage } from "./queue-stage";
+
+silenceFailureLog();
 
 class BadAddress extends UnrecoverableError {
   override name = "BadAddress";
