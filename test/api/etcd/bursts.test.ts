@@ -216,6 +216,30 @@ test("renewals, health checks, watches and reads pass a burst on their connectio
   await made.runUntil(() => watch.receivedBytes > 0 && renewals.receivedBytes > 200 * before);
 });
 
+test("a client that pauses on all its connections loses no call, and delays no other", async () => {
+  const made = bursting();
+  const paused = times(5, () => made.connect());
+  made.node.freeze();
+  for (const client of paused) {
+    client.isStalled = true;
+    times(5, () => client.call("KV/Put", put(60_000)));
+  }
+  await made.exchange(10);
+  const other = made.connect();
+  times(5, () => other.call("KV/Put", put(60_000)));
+  await made.runUntil(() => {
+    made.node.run(100);
+    return other.isDone;
+  });
+  made.node.run(2 * STALL_MS);
+  for (const client of paused) client.isStalled = false;
+  await made.runUntil(() => {
+    made.node.run(10);
+    return paused.every(({ isDone }) => isDone);
+  });
+  expect(statusesOf(other, ...paused)).toEqual([STATUS.OK]);
+});
+
 test("partly received messages give up their memory for another client", async () => {
   const made = bursting();
   const stalled = times(12, () => made.connect());
@@ -223,7 +247,7 @@ test("partly received messages give up their memory for another client", async (
     client.isStalled = true;
     client.call("KV/Put", put(60_000));
   }
-  await made.runUntil(() => made.used("medium_requests") >= BUDGET_BYTES + 60_000);
+  await made.runUntil(() => made.used("medium_requests") >= 3 * BUDGET_BYTES);
   const other = made.connect();
   other.call("KV/Put", put(60_000));
   await made.runUntil(() => {

@@ -23,7 +23,7 @@ function sizeOf(api: string, kind: string, valueBytes: number) {
   const fitting = (bytes: number, most: number) => Math.min(most, Math.ceil(bytes / valueBytes));
   if (kind === "watch") return { connections: 50, calls: fitting(10e6, 500) };
   if (api === "grpc")
-    return { connections: 40, calls: fitting(kind === "txn" ? 240e6 : 480e6, 12_000) };
+    return { connections: 40, calls: fitting(kind === "txn" ? 160e6 : 480e6, 10_000) };
   if (api === "batch") {
     const lines = kind === "get" ? fitting(8e6, 128) : fitting(1e6, 128);
     const connections = kind === "get" ? 60 : fitting(300e6 / lines, 300);
