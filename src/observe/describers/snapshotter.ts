@@ -40,7 +40,7 @@ function reason({ after, cause, from, to }: SnapshotterChange): string {
     case "snapshotting.writing":
       if (from === "snapshotting.aligning")
         return `the snapshot will contain everything up to index ${appliedIndex}`;
-      return `${whyDue(cause)}: ${applied} since the last snapshot`;
+      return `${whyDue(cause, after)}: ${applied} since the last snapshot`;
     case "publishing.syncing":
       return "the snapshot is written";
     case "publishing.naming":
@@ -54,12 +54,11 @@ function reason({ after, cause, from, to }: SnapshotterChange): string {
   }
 }
 
-function whyDue(cause: SnapshotterChange["cause"]): string {
+function whyDue(cause: SnapshotterChange["cause"], context: SnapshotterContext): string {
   if (cause === "timer") return "the snapshot interval has passed";
   if (cause === "start") return "the log has reached its size threshold";
-  return cause.type === "snapshot.requested"
-    ? "a snapshot was requested"
-    : "the log has reached its size threshold";
+  if (cause.type === "snapshot.requested") return "a snapshot was requested";
+  return context.isDiskFull ? "the disk is full" : "the log has reached its size threshold";
 }
 
 function whyIdle(from: string | null, cause: SnapshotterChange["cause"], index: number): string {

@@ -14,6 +14,7 @@ import { runMachine } from "../run-machine";
 export const settings: SnapshotterInput = {
   snapshotEntries: 100,
   snapshotBytesMin: 1_000,
+  relief: { snapshotBytesMax: 2_000, logBytesMin: 500 },
   intervalMs: 60_000,
   phase: { rank: 0, of: 3 },
   lastSnapshot: null,
