@@ -25,6 +25,31 @@ export interface WatchedChange {
   readonly previous: KeyValue | null;
 }
 
+/** A revision that stays readable in the history, even after a compaction, until its release. */
+export interface PinnedRevision {
+  /** Returns values of any kind as bytes. Throws `compacted` once the revision is lost. */
+  read(position: number): WatchedChange;
+  /** A second call does nothing. */
+  release(): void;
+}
+
+/**
+ * Where the changes of a message are in the history. A front end that must send a large revision as
+ * a whole keeps this instead of the changes, and reads them again while it sends them.
+ */
+export interface ChangesSource {
+  /** The position of each change, in ascending order. */
+  readonly positions: readonly number[];
+  /** The size of the keys and values in all changes, and in the largest one. */
+  readonly bytes: number;
+  readonly changeBytesMax: number;
+  /**
+   * Must be called within the sink. `onLost` is called if the node drops the revision: either it is
+   * compacted and others need its memory, or a snapshot has replaced the state.
+   */
+  pin(onLost: () => void): PinnedRevision;
+}
+
 /**
  * Watches that receive the same events share the message and change objects, so their encodings can
  * be cached.
@@ -39,6 +64,7 @@ export type WatchMessage =
       readonly revision: Revision;
       readonly changes: readonly WatchedChange[];
       readonly more: boolean;
+      readonly source: ChangesSource;
     }
   /** All changes up to `revision` have been sent. */
   | { readonly kind: "progress"; readonly revision: Revision }

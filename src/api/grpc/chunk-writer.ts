@@ -9,7 +9,7 @@ import { Writer } from "./wire";
 /** A chunk ends at this size, or after `CHUNK_PIECES_MAX` values. */
 const CHUNK_BYTES = 256 * 1024;
 const CHUNK_PIECES_MAX = 1024;
-/** The first pass keeps up to this many bytes. */
+/** The first pass keeps up to this many bytes, or one chunk if no budget counts them. */
 const KEPT_BYTES_MAX = 4 * 1024 * 1024;
 
 export class ChunkWriter {
@@ -19,6 +19,7 @@ export class ChunkWriter {
   /** The lengths of the nested messages, in the order in which they begin. */
   readonly #lengths: number[];
   readonly #isFirstPass: boolean;
+  readonly #keptBytesMax: number;
   #nestedCount = 0;
   /** The finished chunks. null if this pass only measures. */
   #chunks: Uint8Array[] | null = [];
@@ -27,7 +28,8 @@ export class ChunkWriter {
   #bufferedPieces = 0;
 
   /** The second pass is given the `lengths` that the first one has measured. */
-  constructor(lengths?: number[]) {
+  constructor(lengths?: number[], hasMemory = true) {
+    this.#keptBytesMax = hasMemory ? KEPT_BYTES_MAX : CHUNK_BYTES;
     this.#lengths = lengths ?? [];
     this.#isFirstPass = lengths === undefined;
   }
@@ -36,7 +38,7 @@ export class ChunkWriter {
   appendPiece(): number {
     const { length } = this.piece;
     this.byteLength += length;
-    if (this.#isFirstPass && this.byteLength > KEPT_BYTES_MAX) this.#chunks = null;
+    if (this.#isFirstPass && this.byteLength > this.#keptBytesMax) this.#chunks = null;
     if (this.#chunks === null) {
       this.piece.discard();
       return length;

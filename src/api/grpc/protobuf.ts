@@ -285,9 +285,9 @@ export class Protobuf {
    * Measures a message of any size. Returns its length, and its bytes in chunks that are encoded on
    * demand. The message must not change meanwhile.
    */
-  *encodeLarge(name: string, message: object): Sliced<LargeMessage> {
+  *encodeLarge(name: string, message: object, hasMemory = true): Sliced<LargeMessage> {
     const write = (out: ChunkWriter) => this.#codecFor(name).writeInSlices(out, message as Fields);
-    const first = new ChunkWriter();
+    const first = new ChunkWriter(undefined, hasMemory);
     yield* write(first);
     return { byteLength: first.byteLength, chunks: first.chunks(write) };
   }

@@ -3,10 +3,11 @@
  * snapshot replaces the state.
  */
 import type { KeySpan } from "../../model/txn";
-import type { Key, Revision } from "../../model/types";
+import { type Key, type Revision, revision } from "../../model/types";
 import type { WatchedChange } from "../../model/watch";
-import { NO_SLOT, type Slot } from "./item-memory";
+import { NO_SLOT } from "./item-memory";
 import type { KvState } from "./kv-state";
+import { PinnedChanges, readChange } from "./pinned-changes";
 
 interface ReadOptions {
   readonly wantsPrevious: boolean;
@@ -77,16 +78,17 @@ export class ChangeReader {
 
   read(position: number, { wantsPrevious }: ReadOptions): WatchedChange {
     const { events, versions } = this.#state();
-    const slot = events.at(position);
-    const key = versions.open(slot).key();
-    const item = this.#readItem(slot, key);
-    const previous = wantsPrevious ? this.#readItem(versions.before(slot), key) : null;
-    return { key, item, previous };
+    return readChange(versions, events.at(position), wantsPrevious);
   }
 
-  #readItem(slot: Slot, key: Key): WatchedChange["item"] {
-    if (slot === NO_SLOT) return null;
-    const item = this.#state().versions.open(slot);
-    return item.isTombstone ? null : item.toKeyValue(key);
+  /** Keeps the changes of a retained revision readable until they are released. */
+  pin(at: Revision, { wantsPrevious }: ReadOptions): PinnedChanges {
+    const positions = { start: this.find(at), end: this.find(revision(at + 1)) };
+    return new PinnedChanges(this.#state, positions, { revision: at, wantsPrevious });
+  }
+
+  /** Frees some of the versions that released pins held. Returns whether more remain. */
+  sweep(): boolean {
+    return this.#state().versions.sweep();
   }
 }

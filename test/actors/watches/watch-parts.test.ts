@@ -75,13 +75,20 @@ test.each([
   [29, [1, 2], true],
   [30, [1, 2, 3], false],
 ])("a message of at most %d bytes has the changes %j", (bytesMax, changes, more) => {
-  const messages = new WatchMessages(tenBytesEach, bytesMax);
-  expect(messages.of(partOf([1, 2, 3]))).toEqual({ kind: "changes", revision: 1, changes, more });
+  const messages = new WatchMessages(tenBytesEach, null, bytesMax);
+  const source = expect.objectContaining({ positions: changes, bytes: 10 * changes.length });
+  expect(messages.of(partOf([1, 2, 3]))).toEqual({
+    kind: "changes",
+    revision: 1,
+    changes,
+    more,
+    source,
+  });
   expect(messages.bytes).toBe(10 * changes.length);
 });
 
 test("watchers share a message only if they get the same part", () => {
-  const messages = new WatchMessages(tenBytesEach, 100);
+  const messages = new WatchMessages(tenBytesEach, null, 100);
   const variants = [{}, { revision: 2 }, { wantsPrevious: true }, { isLast: false }];
   const parts = [[], [1], [1, 2], [1, 3], [2, 3], [1, 2, 4], [1, 3, 4]].flatMap((positions) =>
     variants.map((fields) => partOf(positions, fields)),
@@ -94,7 +101,7 @@ test("the messages of large revisions outlast a turn, up to a size limit and unt
   const messageBytes = 2 * 10 + 2 * 256;
   const large = new MessageCache(2 * messageBytes);
   const inNewTurn = (position: number) =>
-    new WatchMessages(tenBytesEach, 100).of(partOf([position]), large);
+    new WatchMessages(tenBytesEach, null, 100).of(partOf([position]), large);
   let previous = null;
   for (let round = 0; round < 2; round++) {
     expect(inNewTurn(3)).not.toBe(previous);

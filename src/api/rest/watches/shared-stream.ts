@@ -8,10 +8,10 @@ import { utf8Bytes } from "../../../base/bytes";
 import { BodyWriter } from "../../../base/streams";
 import type { RequestError } from "../../../model/errors";
 import { SHARED_STREAM_BYTES_MAX, WATCH_STREAM_BYTES_MAX } from "../../../model/limits";
-import type { Abort, Release } from "../../../model/shares";
+import type { Abort, BufferMeter, Release } from "../../../model/shares";
 import type { Watch } from "../../../model/watch";
 import { eventText } from "../http/server-events";
-import { BUFFER_COPIES, encodedMessage, HEARTBEAT_BYTES } from "./streams";
+import { encodedMessage, HEARTBEAT_BYTES, meterUnread } from "./streams";
 
 /** Watches are paused while this much is queued, and resumed in groups of about this size. */
 const PAUSE_BYTES = 256 * 1024;
@@ -28,7 +28,7 @@ export interface SharedStreamOptions {
   readonly hasLeader: () => boolean;
   /** Count the stream and its queued events against the caller's share: see `Service`. */
   readonly reserve: (abort: Abort) => Release;
-  readonly meterBuffer: (abort: Abort) => (bytes: number) => void;
+  readonly meterBuffer: (abort: Abort) => BufferMeter;
 }
 
 interface QueuedEvent {
@@ -50,7 +50,7 @@ export class SharedStream {
   readonly #options: SharedStreamOptions;
   readonly #writer: BodyWriter;
   readonly #releaseSlot: Release;
-  readonly #setQueued: (bytes: number) => void;
+  readonly #setQueued: BufferMeter;
   readonly #closed = new AbortController();
   /** The subscriptions that have not ended, by their index in the request. */
   readonly #recipients = new Map<number, Recipient>();
@@ -58,6 +58,8 @@ export class SharedStream {
   #queue: QueuedEvent[] = [];
   readonly #queuedByBytes = new Map<Uint8Array, QueuedEvent>();
   #queuedBytes = 0;
+  /** The events that were written last, while they fill the writer. */
+  #unreadEvents: readonly Uint8Array[] = [];
   #order = 0;
   #isFlushScheduled = false;
   #heartbeatTimer: unknown;
@@ -166,9 +168,19 @@ export class SharedStream {
       this.#isFlushScheduled = false;
       // The last events are written even if the client has stopped reading, which frees its slot.
       if (this.#writer.isWritable || this.#recipients.size === 0) this.#flush();
-      const unreadBytes = this.#queuedBytes + BUFFER_COPIES * this.#writer.queuedBytes;
-      this.#setQueued(this.#writer.isWritable ? 0 : unreadBytes);
+      this.#meter();
     });
+  }
+
+  #meter(): void {
+    const writer = this.#writer;
+    if (writer.isWritable || writer.isClosed) {
+      this.#unreadEvents = [];
+      this.#setQueued(0);
+    } else {
+      const events = [...this.#unreadEvents, ...this.#queue.map(({ bytes }) => bytes)];
+      meterUnread(this.#setQueued, this.#queuedBytes + writer.queuedBytes, events);
+    }
   }
 
   /** Ends the stream for another caller. A lock wait ends as it does if the connection breaks. */
@@ -184,6 +196,7 @@ export class SharedStream {
       utf8Bytes(eventText("to", `[${recipients}]`)),
       bytes,
     ]);
+    this.#unreadEvents = this.#queue.map(({ bytes }) => bytes);
     this.#clearQueue();
     this.#writer.writeShared(parts);
     if (this.#recipients.size === 0) this.#writer.end();

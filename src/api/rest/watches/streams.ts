@@ -1,14 +1,27 @@
 /** Sends watches as server-sent events, one per revision. Any node can resume from an `id`. */
 import { utf8Bytes } from "../../../base/bytes";
-import { BodyWriter } from "../../../base/streams";
+import { BodyWriter, SLICE_BYTES } from "../../../base/streams";
 import { WATCH_STREAM_BYTES_MAX } from "../../../model/limits";
+import type { BufferMeter } from "../../../model/shares";
 import type { Watch, WatchMessage } from "../../../model/watch";
 import type { Credentials, Service } from "../../service/service";
 import { endEventText, eventText, HEARTBEAT } from "../http/server-events";
 import { changeJson, keyValueJson } from "../keys/json";
 
 /** The HTTP server holds about as much again as is queued for a client that does not read. */
-export const BUFFER_COPIES = 2;
+const BUFFER_COPIES = 2;
+
+/** Counts `bytes` of unread data. Of the large `events` in it, a stream copies only one slice. */
+export function meterUnread(
+  meter: BufferMeter,
+  bytes: number,
+  events: readonly Uint8Array[],
+): void {
+  const shared = events.filter(({ length }) => length > SLICE_BYTES);
+  const sharedBytes = shared.reduce((sum, { length }) => sum + length, 0);
+  const sliceBytes = shared.length > 0 ? SLICE_BYTES : 0;
+  meter(BUFFER_COPIES * (Math.max(0, bytes - sharedBytes) + sliceBytes), shared);
+}
 
 /** Shows that a stream is alive, without claiming any progress. */
 export const HEARTBEAT_BYTES = utf8Bytes(HEARTBEAT);
@@ -56,9 +69,10 @@ export class WatchStreams {
     try {
       watch = await begin((message) => {
         if (writer.isClosed) return false;
-        if (message.kind === "end") writer.end(encode(message));
-        else writer.writeShared([encode(message)]);
-        if (!writer.isWritable) setQueued(BUFFER_COPIES * writer.queuedBytes);
+        const event = encode(message);
+        if (message.kind === "end") writer.end(event);
+        else writer.writeShared([event]);
+        if (!writer.isWritable) meterUnread(setQueued, writer.queuedBytes, [event]);
         return writer.isWritable;
       }, sendHeartbeat);
       // Another caller may have displaced the stream while its watch was starting.
