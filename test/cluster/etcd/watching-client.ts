@@ -36,8 +36,9 @@ export class WatchingClient {
   /** The complete messages received on each stream. */
   readonly #answers = new Map<number, Buffer>();
   readonly #bodies = new Set<Body>();
-  /** The server's flow-control windows by stream ID. ID 0 is the connection. */
+  /** The server's windows by stream ID, without the initial one. 0 is the connection. */
   readonly #windows = new Map([[0, DEFAULT_WINDOW]]);
+  #initialWindow = DEFAULT_WINDOW;
   #socket: Bun.Socket | null = null;
   #unsent = Buffer.alloc(0);
   #received = Buffer.alloc(0);
@@ -72,7 +73,6 @@ export class WatchingClient {
   call(path: string, request: Uint8Array, { ends }: { readonly ends: boolean }): number {
     this.#lastStream += 2;
     const stream = this.#lastStream;
-    this.#windows.set(stream, DEFAULT_WINDOW);
     this.#write(frame(FRAME.HEADERS, FLAG.END_HEADERS, stream, headers(path)));
     this.#bodies.add({ stream, ends, rest: framed(request) });
     this.#sendBodies();
@@ -99,8 +99,9 @@ export class WatchingClient {
     for (const body of this.#bodies) {
       const windowOf = (id: number) => this.#windows.get(id) ?? 0;
       while (body.rest.length > 0) {
-        const size = Math.min(16_384, body.rest.length, windowOf(0), windowOf(body.stream));
-        if (size === 0) break;
+        const window = Math.min(windowOf(0), this.#initialWindow + windowOf(body.stream));
+        const size = Math.min(16_384, body.rest.length, window);
+        if (size <= 0) break;
         const flags = body.ends && size === body.rest.length ? FLAG.END_STREAM : 0;
         this.#write(frame(FRAME.DATA, flags, body.stream, body.rest.subarray(0, size)));
         for (const id of [0, body.stream]) this.#windows.set(id, windowOf(id) - size);
@@ -129,6 +130,12 @@ export class WatchingClient {
     } else if (type === FRAME.HEADERS && (flags & FLAG.END_STREAM) !== 0) this.ended++;
     else if (type === FRAME.WINDOW_UPDATE) {
       this.#windows.set(stream, (this.#windows.get(stream) ?? 0) + payload.readUInt32BE(0));
+      this.#sendBodies();
+    } else if (type === FRAME.SETTINGS) {
+      for (let at = 0; at < payload.length; at += 6) {
+        const isWindow = payload.readUInt16BE(at) === SETTING.INITIAL_WINDOW_SIZE;
+        if (isWindow) this.#initialWindow = payload.readUInt32BE(at + 2);
+      }
       this.#sendBodies();
     }
   }
