@@ -1,7 +1,7 @@
 /**
  * What a node answers while it starts, stops or has no leader. etcd accepts no connection before it
- * has caught up or once it begins to stop, so its clients expect no errors from a restart. This node
- * keeps serving what needs no quorum, and chooses errors after which they try again.
+ * has caught up or once it begins to stop, so its clients expect no errors from a restart. This
+ * node keeps serving what needs no quorum, and chooses errors after which they try again.
  */
 import type { RequestError } from "../../model/errors";
 import { type CallContext, GrpcError, STATUS } from "../grpc/calls";

@@ -1,7 +1,7 @@
 /**
  * Encodes the responses of the gateway's streams, one line each. Some clients parse chunk by chunk,
- * so a line is one chunk. But the HTTP server keeps a chunk until its client has read it, even after
- * a reset. So large lines share a limit, beyond which they are sent in slices.
+ * so a line is one chunk. But the HTTP server keeps a chunk until its client has read it, even
+ * after a reset. So large lines share a limit, beyond which they are sent in slices.
  */
 import { concatBytes, utf8Bytes } from "../../base/bytes";
 import { hasLazyField } from "../../base/sequence";
@@ -32,7 +32,7 @@ export class LineMemory {
   }
 }
 
-/** The chunks of one stream. It is no generator, which would keep its last line while it is idle. */
+/** The chunks of one stream. A generator would keep its last line while the stream is idle. */
 export class Lines {
   /** Whether the HTTP server may hold a large line of this stream. */
   isSendingWhole = false;

@@ -1,4 +1,4 @@
-/** A node with 512 MiB delivers large revisions to watchers that pause, and survives stalled ones. */
+/** A node with 512 MiB delivers large revisions to paused watchers, and survives stalled ones. */
 import { describe, expect, test } from "bun:test";
 import { request } from "node:http";
 import { connect } from "node:http2";
