@@ -94,8 +94,8 @@ export class RequestMemory {
     const { budget, call, stream } = this;
     if (this.#reservedBytes >= bytes) return true;
     if (stream.isWaiting) return false;
-    const reservation = bytes <= budget.smallBytesMax ? budget.tryReserve?.(bytes, call) : null;
-    if (!reservation) {
+    const reservation = bytes <= budget.smallBytesMax ? budget.tryReserve(bytes, call) : null;
+    if (reservation === null) {
       this.#reserve(bytes);
       return false;
     }

@@ -30,8 +30,7 @@ export class UnaryCall extends GrpcCall<UnaryMethod> {
   }
 
   get uncountedBytesMax(): number {
-    const { memory } = this.method.service;
-    return memory?.uncountedBytesMax ?? memory?.smallBytesMax ?? Number.POSITIVE_INFINITY;
+    return this.method.service.memory?.uncountedBytesMax ?? Number.POSITIVE_INFINITY;
   }
 
   protected onMessage(message: unknown): void {

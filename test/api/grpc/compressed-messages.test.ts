@@ -27,7 +27,9 @@ function connect() {
     },
   };
   const client = new FrameClient(calls, {
+    uncountedBytesMax: 2048,
     smallBytesMax: 65_536,
+    tryReserve: (bytes) => budget.toRelease(budget.take("a", bytes)),
     reserve: (bytes) =>
       new Promise((resolve) =>
         waiting.push(() => resolve(budget.toRelease(budget.take("a", bytes)))),
@@ -53,11 +55,11 @@ const LARGE = put(1_000_000);
 test.each([
   ["true", gzipSync(LARGE)],
   ["that of an empty last member", Buffer.concat([gzipSync(LARGE), gzipSync("")])],
-])("a large put whose trailer is %s waits for memory, and a small one passes", async (_, sent) => {
+])("a large put whose trailer is %s waits for memory, and a medium one passes", async (_, sent) => {
   const { budget, call, grant, received } = connect();
   await call(1, "KV/Put", framed(sent, true));
   await call(3, "KV/Put", zipped(put(65_000)));
-  expect(received.splice(0)).toEqual([{ bytes: 65_000, held: 0 }]);
+  expect(received.splice(0)).toEqual([{ bytes: 65_000, held: put(65_000).length + sent.length }]);
   await grant();
   expect([received, budget.used]).toEqual([[{ bytes: 1_000_000, held: LARGE.length }], 0]);
 });
