@@ -13,6 +13,7 @@ import { WatchCheck } from "../models/watch-check";
 import type { Run } from "../run";
 import { LATE_MS_MAX } from "../workloads/lease-holders";
 import { ADMIN_TOKEN, type Via } from "../workloads/programs";
+import { keepStartingWatches } from "../workloads/shared-streams";
 import { watchByRest } from "../workloads/watch-programs";
 import { isQuotaFull } from "./quota-space";
 
@@ -53,11 +54,15 @@ export function checkClientProgress(run: Run, core: readonly SimulatedNode[]): v
   else checkDeadWaitersLeave(run, core, random.pick(["rest", "etcd"]));
 }
 
-/** A client holds a lease and a watch at a follower, which then fails. Both must move on. */
+/**
+ * A client holds a lease and a watch at a follower, which then fails. Both must move on, even if
+ * the client `keepsStartingWatches`, which share connections with the first.
+ */
 export function checkClientFailover(
   run: Run,
   core: readonly SimulatedNode[],
   failure: NodeFailure,
+  keepsStartingWatches = false,
 ) {
   const { cluster, configuration, programs } = run;
   const voters = core.filter(({ id }) => configuration.voters.some((voter) => voter.id === id));
@@ -74,7 +79,9 @@ export function checkClientFailover(
     signal.addEventListener("abort", () => {
       lostBecause = signal.reason;
     });
-    await watchByRest({ ...watched, run, host, check }, createClientFor(host, [victim, ...others]));
+    const client = createClientFor(host, [victim, ...others]);
+    if (keepsStartingWatches) keepStartingWatches(run, host, client, () => check.next);
+    await watchByRest({ ...watched, run, host, check }, client);
   });
   if (!cluster.runUntil(() => check.next !== null, START_MS_MAX)) {
     cluster.violate(WATCH_ADVANCES, "a client gets no lease or no watch in a healthy cluster");

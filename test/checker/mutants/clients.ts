@@ -8,6 +8,7 @@ import { RetryState } from "../../../src/client/calls/retry-state";
 import type { Call } from "../../../src/client/http/call";
 import { clientError } from "../../../src/client/http/error-mapping";
 import { isClientError } from "../../../src/client/model/errors";
+import { Connection } from "../../../src/client/subscriptions/connection";
 import { textToKey } from "../../../src/model/key";
 import { NO_LEASE } from "../../../src/model/types";
 import { isStreaming } from "../../support/client-tuning";
@@ -17,11 +18,11 @@ import { sendByRest, txnOf } from "../workloads/key-apis";
 import { type Mutant, replace } from "./mutant";
 import type { Script } from "./script";
 
-const failingOver = (failure: NodeFailure): Script => ({
+const failingOver = (failure: NodeFailure, keepsStartingWatches = false): Script => ({
   seedsMax: 1,
   play({ kit, run }) {
     kit.until(() => kit.nodes.every((node) => run.past.isKeptOn(node)));
-    checkClientFailover(run, kit.nodes, failure);
+    checkClientFailover(run, kit.nodes, failure, keepsStartingWatches);
   },
 });
 
@@ -105,6 +106,19 @@ export const clientMutants: readonly Mutant[] = [
       }),
     ],
     script: failingOver("fullDisk"),
+  },
+  {
+    id: "moves-without-leader",
+    bug: "A watch moves to a new connection at a cut-off node, which restarts its idle timeout.",
+    source: "ours: a mirror kept its old values while its client started other watches",
+    caughtBy: [WATCH_ADVANCES],
+    patches: (countCall) => [
+      replace(Connection.prototype, "mayTakeOver", () => (event: string) => {
+        countCall();
+        return event !== "end" && event !== "overflow";
+      }),
+    ],
+    script: failingOver("isolated", true),
   },
   {
     id: "batch-retried-without-keys",

@@ -7,6 +7,7 @@ import type { Run } from "../run";
 /** More than a client's connections per endpoint, so that the later ones force a merge. */
 const EXTRA_WATCHES = 6;
 const LIFETIME_MS = 1500;
+const STEADY_GAP_MS = 500;
 
 /** Calls `shareStreams` on about half of the hosts. */
 export function maybeShareStreams(run: Run, host: ClientHost, connect: () => Client): Client {
@@ -39,4 +40,26 @@ export function shareStreams(
     }
   });
   return client;
+}
+
+/**
+ * Shares all streams of `client`, and starts watches until its host dies. They start at `from()`,
+ * so even a node without a leader accepts them.
+ */
+export function keepStartingWatches(
+  run: Run,
+  host: ClientHost,
+  client: Client,
+  from: () => number | null,
+): void {
+  shareAllStreams(client);
+  run.programs.runOn(host, async () => {
+    for (; ; await host.sleep(STEADY_GAP_MS)) {
+      const revision = from();
+      if (revision === null) continue;
+      const watch = client.watch({ key: "never written", from: Math.max(1, revision) });
+      // They only cause moves, and may fail, for example at the node's limit of watches.
+      watch.next().catch(() => {});
+    }
+  });
 }
