@@ -301,6 +301,22 @@ test.each(READS)(
   },
 );
 
+test.each([
+  [0, [200]],
+  [600_000, [200, 429]],
+])("with %i bytes of data, a burst on the gateway gets %j", async (dataBytes, statuses) => {
+  const made = bursting({ largeBytesMax: 1, quotaBytes: 1_000_000, waitingBytesMax: 320_000 });
+  await made.node.put([["data", "v".repeat(dataBytes)]]);
+  const gateway = new Gateway(made.service, made.calls);
+  const body = JSON.stringify({ key: "aw==", value: "A".repeat(100_000) });
+  const init = { method: "POST", body, headers: { "content-length": `${body.length}` } };
+  const thaw = made.node.freeze();
+  const puts = times(5, () => gateway.handle(new Request("http://a/v3/kv/put", init), "a"));
+  await made.exchange(10);
+  thaw();
+  expect([...new Set((await Promise.all(puts)).map(({ status }) => status))]).toEqual(statuses);
+});
+
 test("the gateway's writes wait for memory, and its responses hold it over HTTP/2", async () => {
   const made = bursting({ admissionWaitersMax: 2 });
   const gateway = new Gateway(made.service, made.calls);

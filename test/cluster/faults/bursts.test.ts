@@ -29,8 +29,8 @@ function sizeOf(api: string, kind: string, valueBytes: number) {
     const connections = kind === "get" ? 60 : fitting(300e6 / lines, 300);
     return { connections, calls: lines * connections };
   }
-  // HTTP/1 has no flow control, so the gateway can promise no more than the quota can hold.
-  const calls = fitting(api === "gateway" && kind !== "get" ? 100e6 : 480e6, 2000);
+  // HTTP/1 has no flow control, so the gateway refuses a much larger burst of writes.
+  const calls = fitting(api === "gateway" && kind !== "get" ? 90e6 : 480e6, 2000);
   return { connections: calls, calls };
 }
 
