@@ -8,7 +8,7 @@
  * - for such a key under the same schema, with a value that would be converted twice (a copy).
  */
 import { isAsStored, type StandardSchema } from "../../arguments/schema";
-import { parseValue } from "../../arguments/storable";
+import { parseValue, typeTag } from "../../arguments/storable";
 import { invalidValue } from "../../http/error-mapping";
 import type { NewValue, StoredValue } from "../../model/values";
 import {
@@ -133,15 +133,27 @@ function isAlike(value: unknown, { output }: Reading): boolean {
 }
 
 const mayBeLost = (difference: Difference): boolean =>
-  difference.kind === "hidden" || concealsData(difference) || looksLikeInput(difference);
+  difference.kind === "hidden" ||
+  concealsData(difference) ||
+  looksLikeInput(difference) ||
+  losesDetail(difference);
+
+/** Whether the stored spelling says more than the output, as null, "007" or a time zone does. */
+function losesDetail({ kind, read, stored }: Difference): boolean {
+  if (kind !== "respelled" || read === undefined) return false;
+  if (typeof stored !== "string") return stored === null;
+  if (typeof read === "number") return `${read}` !== stored;
+  return typeTag(read) === "Date" && /[+-]\d\d:?\d\d$|\.\d{4}/.test(stored.slice(10));
+}
 
 function isLost(difference: Difference, value: unknown): boolean {
   const { kind, path, stored } = difference;
   if (!mayBeLost(difference)) return false;
   const written = valueAt({ value }, path);
   if (hasText(written, textOf(stored))) return false;
-  // Another value for a hidden field is deliberate, unless it belongs to an item that has moved.
+  // Another value is deliberate, unless it belongs to an item that has moved.
   const isInArray = path.some((_, at) => Array.isArray(valueAt({ value }, path.slice(0, at))));
+  if (kind === "respelled") return isInArray || hasText(written, difference.text);
   return kind !== "hidden" || written === undefined || isInArray;
 }
 

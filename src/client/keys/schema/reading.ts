@@ -4,7 +4,7 @@
  *     the field is   example                 `update` stores, if unchanged   `tx.set`
  *     hidden         `z.object`              the stored value                throws
  *     added          `default`               nothing                         stores its argument
- *     respelled      " a" → "a", a date      the stored value                stores its argument
+ *     respelled      " a" → "a", a date      the stored value                throws for "007"
  *     converted      3 → 300, "a" → ["a"]    the stored value                throws if of one type
  *     replaced       "frozen" → "open"       throws                          throws
  *

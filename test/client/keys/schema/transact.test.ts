@@ -7,6 +7,7 @@ import { startBalsa } from "../../../../src/simulation/testing";
 const schema = z.object({
   balance: z.number(),
   state: z.enum(["open", "closed"]).catch("open"),
+  zip: z.coerce.number().optional(),
   at: z.coerce.date().optional(),
   price: z
     .number()
@@ -37,6 +38,9 @@ async function run(fields, work) {
 test.each([
   ["an unknown field", { plan: 1 }, setting(pay), "set: plan"],
   ["a replaced value", { state: "frozen" }, setting(pay), "set: state"],
+  ["a time zone", { at: "2027-01-01T00:00:00+01:00" }, setting(pay), "set: at"],
+  ["a null", { at: null }, setting(pay), "set: at"],
+  ["a leading zero", { zip: "02134" }, setting(pay), "set: zip"],
   ["a converted number", { price: 3 }, setting(pay), "set: price"],
   [
     "a field that a listing has hidden",
