@@ -8,7 +8,7 @@
  * all of them for the longest window, and no call shortens it:
  *
  * - A call with a shorter window also counts in keys of its own; see `countInShorterWindow`.
- * - A call with a longer window extends a counter that its client started; see `extend`.
+ * - A call with a longer window extends the counter; see `hasShorterWindow`.
  *
  * Neither applies unless the counter's version equals its count. Otherwise a program has written
  * it, as `touch` does for a ban, and its TTL holds for every call.
@@ -23,6 +23,7 @@ import { isTxnAnswer, type KeyValue, type TxnAnswer } from "../model/responses";
 import { keyAccess } from "../order/call-index";
 import type { KeyCalls } from "./key-calls";
 import { txnOperation } from "./key-operation";
+import { RevisionAges } from "./revision-ages";
 import type { Operation } from "./txn";
 
 export interface RateLimitOptions extends IdempotentOptions {
@@ -55,18 +56,31 @@ interface Window {
 
 /** A window that is computed, such as the time until midnight, differs slightly between calls. */
 const SAME_WINDOW_RATIO_MAX = 1.01;
-/** Two limits on one key count each request twice, which covers a window up to twice as long. */
+/** A window with jitter is not extended. Two limits on one key also count each request twice. */
 const UNEXTENDED_RATIO_MAX = 2;
 
-/** A client remembers the windows of this many counters that it has started. */
-export const STARTED_COUNTERS_MAX = 1_024;
-/** For each client, the length of those windows by `create_revision`, oldest first. */
-const startedWindows = new WeakMap<KeyCalls, Map<number, number>>();
+/** What one client has learned from its calls. */
+interface Observations {
+  readonly ages: RevisionAges;
+  /** The counters that it is extending, by `create_revision`. */
+  readonly extending: Set<number>;
+}
+
+const observationsByClient = new WeakMap<KeyCalls, Observations>();
+
+function observationsOf(keyCalls: KeyCalls, { runtime }: Calls): Observations {
+  const known = observationsByClient.get(keyCalls);
+  if (known !== undefined) return known;
+  const created = { ages: new RevisionAges(runtime), extending: new Set<number>() };
+  observationsByClient.set(keyCalls, created);
+  return created;
+}
 
 /** One call of `rateLimit` on a full key. */
 export class RateLimitCall {
   private readonly ttl: string;
   private readonly remainingBounds: () => CallOptions;
+  private readonly observations: Observations;
 
   /** Throws `invalid_request` for a missing or invalid `limit` or `windowMs`. */
   constructor(
@@ -84,11 +98,17 @@ export class RateLimitCall {
     }
     this.ttl = formatTtl(windowMs, "windowMs");
     this.remainingBounds = calls.sharedBounds(options);
+    this.observations = observationsOf(keyCalls, calls);
   }
 
   async run(): Promise<RateLimitResult> {
     const { key, options, ttl } = this;
+    const { ages } = this.observations;
+    const sent = ages.now();
     const results = await this.write([{ increment: key, ttl }, { get: key }], options);
+    const revision = results?.[1]?.item?.mod_revision;
+    // With a key of the caller's, the result can be that of a much earlier call.
+    if (revision !== undefined && options.idempotencyKey === undefined) ages.record(revision, sent);
     try {
       const { count, leftMs } = await this.windowOf(
         results === null
@@ -112,7 +132,10 @@ export class RateLimitCall {
     if (leftMs > Math.ceil(this.options.windowMs) * SAME_WINDOW_RATIO_MAX) {
       return this.countInShorterWindow(item, { count, leftMs });
     }
-    return { count, leftMs: this.takeOverWindow(item) ? await this.extend(item) : leftMs };
+    return {
+      count,
+      leftMs: this.hasShorterWindow(item, leftMs) ? await this.extend(item) : leftMs,
+    };
   }
 
   /**
@@ -140,20 +163,12 @@ export class RateLimitCall {
   }
 
   /**
-   * Remembers a counter that this call has started. Returns true, once, for one that this client
-   * has started with a shorter window. Its remaining time alone does not show that.
+   * A counter does not store its window, which is its age plus its remaining time. The client can
+   * bound the age of any counter that was started after its first call, on whichever key.
    */
-  private takeOverWindow({ create_revision, version }: KeyValue): boolean {
-    const { windowMs } = this.options;
-    const started = startedWindows.get(this.keyCalls) ?? new Map<number, number>();
-    if (version > 1) {
-      const isShorter =
-        (started.get(create_revision) ?? windowMs) * UNEXTENDED_RATIO_MAX < windowMs;
-      return isShorter && started.delete(create_revision);
-    }
-    startedWindows.set(this.keyCalls, started.set(create_revision, windowMs));
-    if (started.size > STARTED_COUNTERS_MAX) started.delete(started.keys().next().value ?? 0);
-    return false;
+  private hasShorterWindow({ create_revision }: KeyValue, leftMs: number): boolean {
+    const windowMsMax = this.observations.ages.ageMsMax(create_revision) + leftMs;
+    return windowMsMax * UNEXTENDED_RATIO_MAX < this.options.windowMs;
   }
 
   /**
@@ -162,9 +177,16 @@ export class RateLimitCall {
    * therefore refuses more calls, never fewer.
    */
   private async extend(counter: KeyValue): Promise<number> {
-    const leftMs = await this.addTtl(counter);
-    await this.writeIfSame(counter, { increment: this.key, by: 2, ttl: this.ttl });
-    return leftMs;
+    const { extending } = this.observations;
+    if (extending.has(counter.create_revision)) return Math.ceil(this.options.windowMs);
+    extending.add(counter.create_revision);
+    try {
+      const leftMs = await this.addTtl(counter);
+      await this.writeIfSame(counter, { increment: this.key, by: 2, ttl: this.ttl });
+      return leftMs;
+    } finally {
+      extending.delete(counter.create_revision);
+    }
   }
 
   /**

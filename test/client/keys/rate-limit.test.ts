@@ -1,7 +1,6 @@
 /** `rateLimit` counts each call once, and every counter that it has seen expires. */
 import { expect, test } from "bun:test";
 import { createClient } from "../../../src/client";
-import { STARTED_COUNTERS_MAX } from "../../../src/client/keys/rate-limit";
 import { startBalsa } from "../../../src/simulation/testing";
 import { FakeNetwork, fakeResponse, problem } from "../fake-network";
 
@@ -182,12 +181,37 @@ test("windows that differ with each call share one limit", async () => {
   expect(passed).toBe(5);
 });
 
-test("a client forgets the oldest counters that it has started", async () => {
+test("a longer limit holds on many keys whose counters another client always starts", async () => {
   await using balsa = await startBalsa();
-  const { client } = balsa;
-  const keys = Array.from({ length: STARTED_COUNTERS_MAX + 1 }, (_, at) => `calls/${at}`);
-  await client.rateLimit(keys[0], TWO_PER_MINUTE);
-  await Promise.all(keys.slice(1).map((key) => client.rateLimit(key, TWO_PER_MINUTE)));
-  const isExtended = async (key: string) => (await client.rateLimit(key, PER_DAY)).resetMs > 60_000;
-  expect([await isExtended(keys[0]), await isExtended(keys[1])]).toEqual([false, true]);
+  const [short, long] = [balsa.client, balsa.createClient()];
+  const keys = ["a", "b", "c"];
+  let passed = 0;
+  for (let round = 0; round < 20; round++) {
+    for (const key of keys) {
+      await short.rateLimit(key, PER_SECOND);
+      if ((await long.rateLimit(key, { ...PER_DAY, limit: 10 })).allowed) passed++;
+    }
+    await balsa.advance(1_500);
+  }
+  // Each key allows 10 calls, of both clients and the extension. Only the very first is forgotten.
+  expect(passed).toBe(13);
+});
+
+test("concurrent calls extend a counter once", async () => {
+  await using balsa = await startBalsa();
+  await countAllowed(balsa.client, PER_SECOND, 1);
+  expect(await countAllowed(balsa.client, PER_DAY, 20)).toBe(20);
+  expect((await balsa.client.get("k"))?.value).toBe(23);
+});
+
+test("equal windows are never extended, also after a repeated idempotency key", async () => {
+  await using balsa = await startBalsa();
+  const [first, second] = [balsa.client, balsa.createClient()];
+  const repeated = { ...TWO_PER_MINUTE, idempotencyKey: "request-1" };
+  await first.rateLimit("k", repeated);
+  await balsa.advance(50_000);
+  await second.rateLimit("k", repeated);
+  for (const client of [first, second, second]) {
+    expect((await client.rateLimit("k", TWO_PER_MINUTE)).resetMs).toBeLessThan(10_001);
+  }
 });
