@@ -4,9 +4,12 @@
  * Suppose that it has grown into a cluster, and then starts empty with its original flags. It draws
  * a new cluster ID, so the handshake takes the other members for an unrelated cluster. But they
  * keep dialling it, and an inquiry shows whether their cluster was founded by this node.
+ *
+ * An operator may also have founded the store on purpose, and forgotten a member of the old one. So
+ * no peer can stop a node that has had a write. Such a node reports the member as a rival.
  */
 import { relation } from "../../machines/cluster-relation";
-import { type InquiryReply, peerOf } from "../../model/enrollment";
+import { type ListedPeer, type MemberState, peerOf } from "../../model/enrollment";
 import type { Hello } from "../../model/messages";
 import { membersOf, type NodeId } from "../../model/types";
 import type { Identity } from "../../store/ports";
@@ -14,17 +17,18 @@ import type { Transport } from "../links/transport";
 
 export interface LostDiskCheckOptions {
   readonly identity: Identity;
-  readonly inquire?: Transport["inquire"];
+  readonly inquire: Transport["inquire"];
+  /** Whether this node has applied its whole log, and no key has ever been written. */
+  isUnused(): boolean;
+  /** Receives the member that has recorded another disk for this node. */
+  onLostDisk(peer: NodeId): void;
+  onRival(peer: ListedPeer): void;
 }
 
 export class LostDiskCheck {
   private isInquiring = false;
 
-  /** `onLostDisk` receives the member that has recorded another disk for this node. */
-  constructor(
-    private readonly options: LostDiskCheckOptions,
-    private readonly onLostDisk: (peer: NodeId) => void,
-  ) {}
+  constructor(private readonly options: LostDiskCheckOptions) {}
 
   onHelloReceived({ clusterId, configuredAddress, naming, nodeId, peerAddress }: Hello): void {
     const { identity, inquire } = this.options;
@@ -37,12 +41,13 @@ export class LostDiskCheck {
     const peer = peerOf({ id: nodeId, peerAddress: address, ...(naming && { name: naming.name }) });
     inquire(peer, { kind: "state", ...peerOf(own) }, (reply) => {
       this.isInquiring = false;
-      if (this.hasRecordedAnotherDisk(reply)) this.onLostDisk(nodeId);
+      if (reply.kind !== "member" || !this.hasRecordedAnotherDisk(reply)) return;
+      if (this.options.isUnused()) this.options.onLostDisk(nodeId);
+      else this.options.onRival(peer);
     });
   }
 
-  private hasRecordedAnotherDisk(reply: InquiryReply): boolean {
-    if (reply.kind !== "member") return false;
+  private hasRecordedAnotherDisk(reply: MemberState): boolean {
     const { diskId, founders, nodeId } = this.options.identity;
     const describe = ({ voters }: Identity["founders"]) =>
       voters.map(({ id, peerAddress }) => `${id}=${peerAddress}`).join();

@@ -122,7 +122,7 @@ export class RivalCheck implements Module {
     const { raft, view } = this.#options;
     const member = membersOf(configurationOf(raft.context)).find((one) => one.id === id);
     const link = view.links().find(({ peer }) => peer === id);
-    if (member && link) this.#suspect(peerOf({ ...member, peerAddress: link.address }));
+    if (member && link) this.suspect(peerOf({ ...member, peerAddress: link.address }));
   }
 
   /** A recovered cluster does not dial the nodes that it has left behind, but they dial it. */
@@ -130,12 +130,13 @@ export class RivalCheck implements Module {
     const address = peerAddress ?? configuredAddress;
     const cause = CAUSES[relation(this.#options.view.clusterId, clusterId)];
     if (address === null || cause !== "recovered") return;
-    this.#suspect(
+    this.suspect(
       peerOf({ id: nodeId, peerAddress: address, ...(naming && { name: naming.name }) }),
     );
   }
 
-  #suspect(peer: ListedPeer): void {
+  /** Checks a node that is not in `--peers`, for as long as it responds as a rival. */
+  suspect(peer: ListedPeer): void {
     if (this.#isStopped || this.#suspects.size >= SUSPECTS_MAX) return;
     const listed = this.#options.naming?.peers ?? [];
     if (listed.some(({ address, name }) => name === peer.name || address === peer.address)) return;

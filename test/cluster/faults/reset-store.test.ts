@@ -82,3 +82,18 @@ test("a single node that has grown into a cluster stops if it has lost its disk"
     expect(await first.exitCode(EVENT_MS_MAX)).not.toBe(0);
     expect(first.log()).toContain("recorded another disk for node 1");
   }));
+
+test("a forgotten member of the old cluster does not stop a new store that has data", () =>
+  withCluster({ size: 1 }, async (cluster) => {
+    const [first, forgotten] = [cluster.node(1), cluster.newcomer(2)];
+    await grow(cluster, forgotten, first);
+    await Promise.all([first.kill(), forgotten.kill()]);
+    rmSync(first.options.dataDirectory, { recursive: true });
+    first.start();
+    const client = createClient({ endpoints: [`127.0.0.1:${first.apiPort}`] });
+    await cluster.writable([first]);
+    await client.set("kept", 1);
+    forgotten.start();
+    await until("the report", () => first.log().includes("rival cluster: node-2"));
+    expect((await client.get("kept"))?.value).toBe(1);
+  }));
