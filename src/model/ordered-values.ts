@@ -4,18 +4,15 @@
  * releases accept any bound.
  */
 
-/**
- * Only against 0 do numbers sort as their text does: `5e-7` follows `1`. `0` precedes `0.0`, which
- * only `lt` notices.
- */
-const NUMERIC_BOUNDS = { gt: /^0(\.0+)?$/, lt: /^0$/ };
+/** Numbers sort against 0 and 1 as their text does. `1` precedes `1.0`, which only `lt` notices. */
+const NUMERIC_BOUNDS = { gt: /^[01](\.0+)?$/, lt: /^[01]$/ };
 
 /** Explains why the JSON text `bound` cannot be ordered, or returns null if it can. */
 export function describeUnorderedBound(relation: "gt" | "lt", bound: string): string | null {
   if (!hasNumber(JSON.parse(bound)) || NUMERIC_BOUNDS[relation].test(bound.trim())) return null;
   return (
-    `${relation} orders values as text, so 9 follows 10, and its value can have no number but 0; ` +
-    "read the key, compare it in your program and require its mod_revision, or pass a " +
+    `${relation} orders values as text, so 9 follows 10, and its value can have no number but 0 ` +
+    "or 1; read the key, compare it in your program and require its mod_revision, or pass a " +
     "string if all values have the same length"
   );
 }

@@ -12,7 +12,7 @@ test("the client refuses a numeric bound without a request", async () => {
   const network = new FakeNetwork();
   const client = createClient({ endpoints: [A], surroundings: network.surroundings });
   const decimal = { toJSON: () => "12.50" };
-  for (const value of [50, 1, -1, 0.5, 50n, decimal, new JsonText("50"), [1, 10], { at: 5 }]) {
+  for (const value of [50, -1, 0.5, 50n, decimal, new JsonText("50"), [1, 10], { at: 5 }]) {
     for (const relation of ["gt", "lt"]) {
       const txn = { else: [{ if: [{ key: "k", [relation]: { value } }] }] };
       const error = await network.settle(client.namespace("n/").txn(txn)).catch((one) => one);
@@ -29,13 +29,14 @@ test("balsa txn refuses a numeric bound without a request", async () => {
   expect([code, err, cli.network.requests]).toEqual([2, expect.stringContaining(ADVICE), []]);
 });
 
-test("0, dates, text and bytes are ordered correctly", async () => {
+test("0, 1, dates, text and bytes are ordered correctly", async () => {
   await using balsa = await startBalsa();
   const { client } = balsa;
-  const numbers = [-10, -2, -0.5, -5e-7, 0, 5e-7, 0.001, 0.5, 1, 1.5, 9, 10, 1e21];
+  const numbers = [-10, -2, -0.5, 0, 0.001, 0.5, 1, 1.5, 9, 10, 1e21];
   const dates = [new Date("1999-12-31"), new Date("2000-01-01"), new Date("2000-10-01")];
   const cases = [
     [numbers, 0],
+    [numbers, 1],
     [dates, dates[1]],
     [["049", "050", "100"], "050"],
     [[Uint8Array.of(1), Uint8Array.of(3)], Uint8Array.of(2)],

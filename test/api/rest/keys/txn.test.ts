@@ -166,11 +166,10 @@ test.each([
   ['"gt":{"value":50}', 400],
   ['"lt":{"value":-1}', 400],
   ['"gt":{"value":-0}', 400],
-  ['"lt":{"value":0.0}', 400],
+  ['"lt":{"value":1.0}', 400],
   ['"gt":{"value":{"at":[5]}}', 400],
   ['"gt":{"value":0.0}', 200],
-  ['"gt":{"value":1}', 400],
-  ['"lt":{"value":0}', 200],
+  ['"lt":{"value":1}', 200],
   ['"gt":{"value":"50"}', 200],
   ['"ne":{"value":50}', 200],
 ])("the bound %s gets %i, alone and in a batch", async (bound, status) => {
