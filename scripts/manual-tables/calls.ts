@@ -31,12 +31,11 @@ function findTypeFile(name: string, path: string): string {
   return from === undefined ? path : findTypeFile(name, join(path, "..", `${from}.ts`));
 }
 
-/** The fields of a type, without deprecated ones. A union has those of its first member. */
+/** The fields of a type. A union has those of its first member. */
 function fieldsOf(node: Node | null | undefined, path: string): Field[] {
   const ofAll = (nodes: readonly Node[]): Field[] => nodes.flatMap((one) => fieldsOf(one, path));
   switch (node?.type) {
     case "TSPropertySignature":
-      if (docComment(node).includes("@deprecated")) return [];
       return [{ name: nameOf(node.key), isOptional: node.optional === true }];
     case "TSTypeAnnotation":
     case "TSTypeAliasDeclaration":

@@ -116,6 +116,7 @@ describe("options", () => {
     ["get", { signal: new AbortController() }, "signal must be an AbortSignal"],
     ["getStale", { consistency: "linearizable" }, "use get"],
     ["list", { key: "a" }, 'list has no option "key"'],
+    ["list", { limit: 10 }, "use page({ limit }) for the first keys, or pageSize"],
     ["list", { keys_only: true }, 'did you mean "keysOnly"?'],
     ["list", { prefix: ["a", "b"] }, "prefix must be a string, not an Array"],
     ["list", { prefix: null }, "prefix must be a string, not null"],

@@ -23,10 +23,13 @@ test("lists and counts every combination of prefix, start, end and order", async
             compare(key, end ?? "z") < 0,
         );
         for (const reverse of [false, true]) {
-          const options = { prefix, start, end, reverse, limit: 2 };
-          const keys = (await Array.fromAsync(client.list(options))).map(({ key }) => key);
+          const options = { prefix, start, end, reverse };
+          const items = await Array.fromAsync(client.list({ ...options, pageSize: 2 }));
+          const keys = items.map(({ key }) => key);
           expect(keys).toEqual(reverse ? expected.toReversed() : expected);
-          expect((await client.page({ ...options, count: true })).count).toBe(expected.length);
+          expect((await client.page({ ...options, limit: 2, count: true })).count).toBe(
+            expected.length,
+          );
         }
       }
     }
@@ -43,11 +46,11 @@ test("reads all pages of a reverse listing at one revision", async () => {
   expect(keys).toEqual(KEYS.toReversed());
 });
 
-test.each(["pageSize", "limit"])("%s sets the page size of a listing", async (option) => {
+test("pageSize sets the page size of a listing", async () => {
   const { client, network } = createClientFor(A);
   await client.txn({ then: KEYS.map((key) => ({ set: `n/${key}`, value: 1 })) });
   const before = network.requests.length;
-  expect(await Array.fromAsync(client.namespace("n/").list({ [option]: 3 }))).toHaveLength(8);
+  expect(await Array.fromAsync(client.namespace("n/").list({ pageSize: 3 }))).toHaveLength(8);
   expect(network.requests.length - before).toBe(3);
 });
 

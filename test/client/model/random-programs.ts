@@ -120,7 +120,7 @@ function drawCall({ below, pick }, keys) {
     ["txn", { if: [condition], then: [{ set: key, value }] }],
     pick([
       ["count", pick(PREFIXES)],
-      ["list", { prefix: pick(PREFIXES), reverse: below(2) === 0, limit: pick([1, 100]) }],
+      ["list", { prefix: pick(PREFIXES), reverse: below(2) === 0, pageSize: pick([1, 100]) }],
       ["deletePrefix", pick(PREFIXES), { all: true }],
       ["transact", moving(key, pick(keys))],
     ]),
