@@ -151,9 +151,9 @@ const invert = ({ high, low, median }: Ratio): Ratio => ({
 
 /** Names a winner without qualification only if it won every round. */
 function formatSpeed(speed: Ratio): string {
-  if (speed.median === 1) return `equal, ${formatRatio(speed)}`;
   const direction = speed.median > 1 ? "faster" : "slower";
   const isUnanimous = speed.low > 1 || speed.high < 1;
+  if (!isUnanimous && Math.abs(speed.median - 1) <= 0.1) return `level, ${formatRatio(speed)}`;
   return `${isUnanimous ? `**${direction}**` : `mostly ${direction}`}, ${formatRatio(speed)}`;
 }
 

@@ -54,10 +54,10 @@ const testFile = (path: string): Step => ({
   timeoutMs: TIMEOUT_MS,
 });
 
-/** Returns the path of the first test that each numbered row of docs/learn/guarantees.md names. */
+/** Returns the path of the first test that each numbered row of docs/internals/testing.md names. */
 export function guaranteeTests(page: string): readonly string[] {
   const rows = page.split("\n").filter((line) => /^\|\s*\d+\s*\|/.test(line));
-  if (rows.length === 0) throw new Error("docs/learn/guarantees.md has no numbered guarantees");
+  if (rows.length === 0) throw new Error("docs/internals/testing.md has no numbered guarantees");
   return rows.map((row) => {
     const name = /\|\s*`([\w-]+)`[^|]*\|\s*$/.exec(row)?.[1];
     if (name === undefined) throw new Error(`this guarantee names no test: ${row}`);
@@ -66,7 +66,7 @@ export function guaranteeTests(page: string): readonly string[] {
 }
 
 const readGuaranteeTests = (root: string): readonly string[] => [
-  ...new Set(guaranteeTests(readFileSync(join(root, "docs/learn/guarantees.md"), "utf8"))),
+  ...new Set(guaranteeTests(readFileSync(join(root, "docs/internals/testing.md"), "utf8"))),
 ];
 
 /** Returns what CI runs after `npm test`. */

@@ -3,9 +3,9 @@ import { expect, test } from "bun:test";
 import { existsSync } from "node:fs";
 import { readPage } from "../support/markdown";
 
-test("every fault test that the guarantees page cites exists", () => {
+test("every fault test that is cited for a guarantee exists", () => {
   const cells =
-    readPage("docs/learn/guarantees.md").match(/(?<=^\| \d+ \|.*\| ).*(?= \|$)/gm) ?? [];
+    readPage("docs/internals/testing.md").match(/(?<=^\| \d+ \|.*\| ).*(?= \|$)/gm) ?? [];
   const names = cells.join().match(/(?<=`)[\w-]+(?=`)/g) ?? [];
   expect(names).toContain("leader-kill");
   const exists = (name: string) =>

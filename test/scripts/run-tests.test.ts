@@ -302,7 +302,7 @@ describe("child processes", () => {
 
 describe("the plans", () => {
   test("CI requires a test for each guarantee", () => {
-    const page = readOwn("docs/learn/guarantees.md");
+    const page = readOwn("docs/internals/testing.md");
     const guarantees = selectSteps(ciSteps(projectRoot), ["test/cluster"]);
     expect(guarantees.map(({ name }) => name)).toEqual([...new Set(guaranteeTests(page))]);
     expect(guarantees.filter(({ kind }) => kind !== "requiredTests")).toEqual([]);
@@ -359,7 +359,7 @@ describe("the plans", () => {
     const separate = ["src/a.spec.tsx", "test/slow/a.test.ts"];
     const others = ["test/cluster/a.test.ts", "test/slow/a.slow.test.ts", "test/slow/helper.ts"];
     for (const path of [...separate, ...others]) write(path, "");
-    write("docs/learn/guarantees.md", "| 1 | Durability. | `one` |");
+    write("docs/internals/testing.md", "| 1 | Durability. | `one` |");
     await git("init");
     const steps = selectSteps(releaseSteps(root), [".ts"]);
     expect(steps.map(({ name }) => name)).toEqual(separate);
