@@ -19,11 +19,20 @@ export const jsonEncoding = (bytes: Uint8Array): Encoding =>
 export const decodeFile = (bytes: Uint8Array): string =>
   new web.TextDecoder(fileEncoding(bytes)).decode(bytes);
 
+const utf8 = new web.TextDecoder("utf-8", { fatal: true });
+
 /** Drops a byte order mark. Returns null if the bytes are malformed or contain a NUL. */
 export function decodeText(bytes: Uint8Array, encoding = fileEncoding(bytes)): string | null {
+  const text = decodeStrictly(bytes, encoding);
+  return text?.includes("\0") ? null : text;
+}
+
+/** Drops a byte order mark. Returns null if the bytes are malformed. */
+export function decodeStrictly(bytes: Uint8Array, encoding: Encoding = "utf-8"): string | null {
   try {
-    const text = new web.TextDecoder(encoding, { fatal: true }).decode(bytes);
-    return text.includes("\0") ? null : text;
+    // Each line of a batch is decoded by itself, so the usual decoder is shared.
+    const decoder = encoding === "utf-8" ? utf8 : new web.TextDecoder(encoding, { fatal: true });
+    return decoder.decode(bytes);
   } catch {
     return null;
   }

@@ -1,14 +1,13 @@
 /** Splits the body of a batch stream into groups of lines, as they arrive. */
 
 import { concatBytes } from "../../../base/bytes";
+import { decodeStrictly } from "../../../base/text";
 import { invalidRequest, refused } from "../../../model/errors";
 import { BATCH_OPERATIONS_MAX, BATCH_STREAM_LINE_BYTES_MAX } from "../../../model/limits";
 
 const LINE_FEED = 0x0a;
 const NO_BYTES: Uint8Array = new Uint8Array();
 const NOT_BLANK = /[^ \t\r]/;
-/** Drops a byte order mark at the start of a line. */
-const utf8 = new TextDecoder("utf-8", { fatal: true });
 
 export interface LineGroup {
   /** The lines that are not blank. */
@@ -55,7 +54,8 @@ export class LineReader {
         this.feed(NO_BYTES);
         break;
       }
-      const line = decode(this.#partialBytes > 0 ? concatBytes([...this.#partial, part]) : part);
+      const whole = this.#partialBytes > 0 ? concatBytes([...this.#partial, part]) : part;
+      const line = decodeStrictly(whole);
       if (line === null) {
         if (group.bytes > 0) break;
         throw invalidRequest("a line of the stream is not well-formed UTF-8");
@@ -67,13 +67,5 @@ export class LineReader {
       else group.blankLines++;
     }
     return group.bytes > 0 ? group : null;
-  }
-}
-
-function decode(bytes: Uint8Array): string | null {
-  try {
-    return utf8.decode(bytes);
-  } catch {
-    return null;
   }
 }
