@@ -4,34 +4,18 @@ import { connect, isIP } from "node:net";
 import { findProxy } from "../../base/proxy";
 import { HostResolver } from "./host-resolver";
 
-type Init = BunFetchRequestInit & { readonly signal: AbortSignal };
+type Init = Omit<BunFetchRequestInit, "redirect"> & { readonly signal: AbortSignal };
 
 const resolver = new HostResolver();
 /** For each origin with several addresses, the one that has last accepted a connection. */
 const preferred = new Map<string, string>();
 
-const REDIRECT_STATUSES = [301, 302, 303, 307, 308];
-const REDIRECTS_MAX = 20;
-
 /**
- * Like `fetch`, but a redirect never changes the method. It uses the proxy of the environment,
- * unless `init.proxy` is false.
+ * Like `fetch`, but it follows no redirect, which could send credentials or a backup to another
+ * host. It uses the proxy of the environment, unless `given.proxy` is false.
  */
-export async function fetchOutside(url: URL, init: Init, redirects = 0): Promise<Response> {
-  // After a redirect, Bun would verify the next host's certificate against the first host's name.
-  const response = await fetchOnce(url, { ...init, redirect: "manual" });
-  const location = REDIRECT_STATUSES.includes(response.status) && response.headers.get("location");
-  if (!location || init.redirect === "manual") return response;
-  await response.body?.cancel();
-  const next = new URL(location, url);
-  if (!/^https?:$/.test(next.protocol)) throw new Error(`it redirects to a ${next.protocol} URL`);
-  if (redirects === REDIRECTS_MAX) throw new Error("it redirects too often");
-  const headers = new Headers(init.headers);
-  if (next.origin !== url.origin) headers.delete("authorization");
-  return fetchOutside(next, { ...init, headers }, redirects + 1);
-}
-
-async function fetchOnce(url: URL, init: Init): Promise<Response> {
+export async function fetchOutside(url: URL, given: Init): Promise<Response> {
+  const init = { ...given, redirect: "manual" } as const;
   const proxy = init.proxy === false ? null : findProxy(process.env, url.href);
   const next = proxy === null ? url : URL.parse(proxy.includes("://") ? proxy : `http://${proxy}`);
   if (next === null) throw invalidProxy();

@@ -17,30 +17,12 @@ test("verifies the certificate against the host name, not against its address", 
   await expect(fetchOutside(url("wrong"), init)).rejects.toThrow("ALTNAME");
 });
 
-test("verifies each host of a redirect, and sends credentials only to the first", async () => {
-  const { ca, cert, key } = credentialsOf({ hosts: ["a.localhost", "b.localhost"] });
-  using server = Bun.serve({
-    hostname: "127.0.0.1",
-    port: 0,
-    tls: { cert, key },
-    fetch({ headers, url }) {
-      const location = new URL(url).searchParams.get("to");
-      if (location === null) return new Response(headers.get("authorization") ?? "anonymous");
-      return new Response(null, { status: 307, headers: { location: location || url } });
-    },
-  });
-  const origin = (host: string) => `https://${host}.localhost:${server.port}`;
-  const follow = (to: string) =>
-    fetchOutside(new URL(`${origin("a")}/?to=${to}`), {
-      headers: { authorization: "token" },
-      signal: AbortSignal.timeout(EVENT_MS_MAX),
-      tls: { ca },
-    }).then((response) => response.text());
-  expect(await follow(origin("a"))).toBe("token");
-  expect(await follow(origin("b"))).toBe("anonymous");
-  await expect(follow(origin("wrong"))).rejects.toThrow("ALTNAME");
-  await expect(follow("data:,text")).rejects.toThrow("redirects to a data: URL");
-  await expect(follow("")).rejects.toThrow("redirects too often");
+test.each(["127.0.0.1", "localhost"])("follows no redirect from %s", async (host) => {
+  using other = serve();
+  const fetch = () => Response.redirect(other.url.href, 307);
+  using server = Bun.serve({ hostname: "127.0.0.1", port: 0, fetch });
+  const init = { proxy: false, signal: AbortSignal.timeout(EVENT_MS_MAX) } as const;
+  expect((await fetchOutside(new URL(`http://${host}:${server.port}`), init)).status).toBe(307);
 });
 
 test("leaves the server's name to the proxy of the environment", async () => {
