@@ -16,6 +16,7 @@ const PACKAGES = new Set([
   "preact",
   "preact/hooks",
   "@preact/signals",
+  "diff",
   "uplot",
   "elkjs/lib/elk-api",
 ]);

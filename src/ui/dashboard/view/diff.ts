@@ -1,4 +1,5 @@
 /** Compares two values line by line. */
+import { diffArrays } from "diff";
 import { escapeInvisible } from "./formats";
 import { formatPreview, toEditableValue } from "./values";
 
@@ -8,8 +9,8 @@ export interface DiffLine {
   readonly text: string;
 }
 
-/** Above this many pairs of lines, the changed region is shown as removed and added whole. */
-const PAIRS_MAX = 1_000_000;
+/** With more removed and added lines, the changed region is shown as removed and added whole. */
+const EDITS_MAX = 2_000;
 const CONTEXT_LINES = 3;
 
 /** The lines of a value as the editor shows them. A deletion has none. */
@@ -35,38 +36,12 @@ export function diffLines(from: readonly string[], to: readonly string[]): reado
   ];
 }
 
-/** Aligns the lines on their longest common subsequence. */
-function align(from: readonly string[], to: readonly string[]): readonly DiffLine[] {
-  const lines: DiffLine[] = [];
-  let [row, column] = [0, 0];
-  if (from.length * to.length <= PAIRS_MAX) {
-    const common = commonLengths(from, to);
-    while (row < from.length && column < to.length) {
-      if (from[row] === to[column]) {
-        lines.push({ kind: "same", text: from[row++] ?? "" });
-        column++;
-      } else if (common(row + 1, column) >= common(row, column + 1)) {
-        lines.push({ kind: "removed", text: from[row++] ?? "" });
-      } else lines.push({ kind: "added", text: to[column++] ?? "" });
-    }
-  }
-  return [...lines, ...tagged("removed", from.slice(row)), ...tagged("added", to.slice(column))];
-}
-
-/** Returns a lookup of how many lines the rests of both texts have in common. */
-function commonLengths(from: readonly string[], to: readonly string[]) {
-  const width = to.length + 1;
-  const table = new Uint32Array((from.length + 1) * width);
-  const common = (row: number, column: number): number => table[row * width + column] ?? 0;
-  for (let row = from.length - 1; row >= 0; row--) {
-    for (let column = to.length - 1; column >= 0; column--) {
-      table[row * width + column] =
-        from[row] === to[column]
-          ? common(row + 1, column + 1) + 1
-          : Math.max(common(row + 1, column), common(row, column + 1));
-    }
-  }
-  return common;
+function align(from: string[], to: string[]): readonly DiffLine[] {
+  const parts = diffArrays(from, to, { maxEditLength: EDITS_MAX });
+  if (parts === undefined) return [...tagged("removed", from), ...tagged("added", to)];
+  return parts.flatMap(({ added, removed, value }) =>
+    tagged(added ? "added" : removed ? "removed" : "same", value),
+  );
 }
 
 /** Replaces each run of lines that are far from any change with one `skipped` line. */
