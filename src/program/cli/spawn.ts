@@ -2,9 +2,10 @@
  * Starts a command with `posix_spawn`. The runtime's own `spawn` would change what it inherits: it
  * re-encodes the environment, closes file descriptors and resets ignored signals.
  */
-import { dlopen, FFIType, ptr } from "bun:ffi";
+import { ptr } from "bun:ffi";
 import { constants } from "node:os";
 import { getSystemErrorName } from "node:util";
+import { type CLibrary, cLibrary } from "../../platform/libc";
 import { UsageError } from "./exit-codes";
 
 /** What the caller of `balsa` passed to it, before the launcher or the runtime changed anything. */
@@ -17,32 +18,7 @@ export interface Inheritance {
   readonly openFilesMax: number | null;
 }
 
-const { i32, ptr: pointer, u64 } = FFIType;
-const FUNCTIONS = {
-  getrlimit: { args: [i32, pointer], returns: i32 },
-  setrlimit: { args: [i32, pointer], returns: i32 },
-  posix_spawnp: { args: [pointer, pointer, pointer, pointer, pointer, pointer], returns: i32 },
-  posix_spawn_file_actions_init: { args: [pointer], returns: i32 },
-  posix_spawn_file_actions_adddup2: { args: [pointer, i32, i32], returns: i32 },
-  posix_spawnattr_init: { args: [pointer], returns: i32 },
-  posix_spawnattr_setflags: { args: [pointer, i32], returns: i32 },
-  posix_spawnattr_setsigdefault: { args: [pointer, pointer], returns: i32 },
-  sigaddset: { args: [pointer, i32], returns: i32 },
-  waitpid: { args: [i32, pointer, i32], returns: i32 },
-} as const;
-const LINUX_FUNCTIONS = {
-  fcntl: { args: [i32, i32, i32], returns: i32 },
-  prctl: { args: [i32, u64, u64, u64, u64], returns: i32 },
-} as const;
-const LIBRARIES = [
-  "libc.so.6",
-  "libc.musl-x86_64.so.1",
-  "libc.musl-aarch64.so.1",
-  "libSystem.B.dylib",
-];
-
-const IS_LINUX = process.platform === "linux";
-const RLIMIT_NOFILE = IS_LINUX ? 7 : 8;
+const RLIMIT_NOFILE = process.platform === "linux" ? 7 : 8;
 const POSIX_SPAWN_SETSIGDEF = 4;
 const PR_SET_CHILD_SUBREAPER = 36;
 const [F_GETFL, F_SETFL, O_NONBLOCK] = [3, 4, 0o4000];
@@ -52,22 +28,10 @@ const STRUCT_BYTES = 1_024;
 /** A shell reports a process that a signal killed as this plus the signal's number. */
 const SIGNALLED = 128;
 
-const load = (name: string) => ({
-  ...dlopen(name, FUNCTIONS).symbols,
-  linux: IS_LINUX ? dlopen(name, LINUX_FUNCTIONS).symbols : null,
-});
-let loaded: ReturnType<typeof load> | null = null;
-
-function libc(): ReturnType<typeof load> {
-  for (const name of LIBRARIES) {
-    try {
-      loaded ??= load(name);
-    } catch {
-      // This name belongs to another system; try the next one.
-    }
-  }
-  if (loaded === null) throw new Error("commands cannot be run: the C library was not found");
-  return loaded;
+function libc(): CLibrary {
+  const library = cLibrary();
+  if (library === null) throw new Error("commands cannot be run: the C library was not found");
+  return library;
 }
 
 /** On Linux, makes orphaned descendants children of this process, so that they can be found. */
