@@ -1,6 +1,4 @@
 /** Parses and validates command-line arguments. */
-import { isUtf8 } from "node:buffer";
-import { readFileSync } from "node:fs";
 import { InvalidArgumentError } from "@commander-js/extra-typings";
 import { describeBadDuration, parseDurationMs } from "../../base/durations";
 import { parseEndpoint } from "../../client/index";
@@ -63,64 +61,12 @@ export function readInteger(text: string): number {
   throw new InvalidArgumentError(`it is not an integer within ±${Number.MAX_SAFE_INTEGER}`);
 }
 
-const REPLACEMENT = "\uFFFD";
-const ENCODING_HINT =
-  "convert it to UTF-8, or store bytes from standard input: balsa set <key> - --as bytes < <file>";
-
-/**
- * Throws a `UsageError` if an argument is, or may be, invalid UTF-8. `commandLine` returns the raw,
- * zero-terminated arguments, or null if they are unavailable.
- */
-export function assertArgumentsUtf8(
-  args: readonly string[],
-  commandLine: () => Uint8Array | null,
-): void {
-  if (!args.some((arg) => arg.includes(REPLACEMENT))) return;
-  const typed = rawArguments(commandLine(), args.length);
-  for (const [at, arg] of args.entries()) {
-    if (!arg.includes(REPLACEMENT)) continue;
-    const bytes = typed?.[at];
-    const shown = JSON.stringify(arg);
-    if (bytes === undefined) {
-      throw new UsageError(
-        `${shown} has U+FFFD in the place of bytes that were not UTF-8: ${ENCODING_HINT}`,
-      );
-    }
-    if (!isUtf8(bytes)) throw new UsageError(`${shown} is not UTF-8: ${ENCODING_HINT}`);
-  }
-}
-
-/** Returns the last `count` arguments, skipping the runtime, its options and the script. */
-function rawArguments(commandLine: Uint8Array | null, count: number): readonly Buffer[] | null {
-  if (commandLine === null) return null;
-  const parts: Buffer[] = [];
-  const bytes = Buffer.from(commandLine);
-  for (let start = 0; start < bytes.length; ) {
-    const end = bytes.indexOf(0, start);
-    parts.push(bytes.subarray(start, end));
-    start = end + 1;
-  }
-  return parts.slice(-count);
-}
-
-/**
- * Returns the raw command line of this process. Returns null if the system does not provide it, or
- * if npm started the process and has already decoded the arguments.
- */
-export function readCommandLine(): Uint8Array | null {
-  try {
-    return isPackageManager(process.ppid) ? null : readFileSync("/proc/self/cmdline");
-  } catch {
-    return null;
-  }
-}
-
-/** Whether the process `pid`, which started this one, is a package manager or its `sh -c`. */
-function isPackageManager(pid: number): boolean {
-  const [program = "", option] = readFileSync(`/proc/${pid}/cmdline`, "utf8").split("\0");
-  if (/^(npm|pnpm|yarn)\b/.test(program)) return true;
-  if (option !== "-c") return false;
-  const [, parent = "0"] =
-    /^PPid:\s*(\d+)/m.exec(readFileSync(`/proc/${pid}/status`, "utf8")) ?? [];
-  return parent !== "0" && isPackageManager(Number(parent));
+/** Throws a `UsageError` for U+FFFD, which the runtime puts in the place of invalid UTF-8. */
+export function assertArgumentsUtf8(args: readonly string[]): void {
+  const damaged = args.find((arg) => arg.includes("\uFFFD"));
+  if (damaged === undefined) return;
+  throw new UsageError(
+    `${JSON.stringify(damaged)} is not UTF-8, or has U+FFFD: convert it to UTF-8, or store bytes ` +
+      "from standard input: balsa set <key> - --as bytes < <file>",
+  );
 }

@@ -224,8 +224,6 @@ describe("errors in JSON", () => {
 });
 
 describe("arguments that are not UTF-8", () => {
-  const typed = (...args: readonly (string | Uint8Array)[]) =>
-    new Uint8Array(Buffer.concat(args.flatMap((arg) => [Buffer.from(arg), Buffer.from([0])])));
   const latin1 = Buffer.from("caf\u00e9", "latin1");
 
   test("are rejected in any position before a request is sent", async () => {
@@ -239,28 +237,20 @@ describe("arguments that are not UTF-8", () => {
     for (const line of lines) {
       const cli = new TestCli();
       const args = line.map((arg) => arg.toString());
-      const commandLine = typed("bun", "src/balsa.ts", ...line);
-      const { code, err } = await cli.run(args, { commandLine });
+      const { code, err } = await cli.run(args);
       expect({ args, code }).toEqual({ args, code: 2 });
       expect(err).toStartWith(
-        'balsa: "caf\uFFFD" is not UTF-8: convert it to UTF-8, or store bytes',
+        'balsa: "caf\uFFFD" is not UTF-8, or has U+FFFD: convert it to UTF-8, or store bytes',
       );
       expect(cli.network.requests).toEqual([]);
     }
   });
 
-  test("are distinguished from a literal U+FFFD", async () => {
+  test("do not include U+FFFD in a transaction from standard input", async () => {
     const cli = new TestCli();
-    const args = ["set", "key", "a\uFFFD"];
-    expect(await cli.run(args, { commandLine: typed("bun", "", ...args) })).toMatchObject({
-      code: 0,
-    });
-    expect((await cli.run(["get", "key"])).out).toBe("a\uFFFD");
-    // Without the raw arguments, invalid UTF-8 is the more likely cause.
-    expect(await cli.run(args)).toMatchObject({
-      code: 2,
-      err: expect.stringContaining("has U+FFFD in the place of bytes that were not UTF-8"),
-    });
+    const input = JSON.stringify({ then: [{ set: "a\uFFFD", value: 1 }] });
+    expect(await cli.run(["txn"], { input })).toMatchObject({ code: 0 });
+    expect((await cli.run(["list"])).out).toContain("a\uFFFD");
   });
 
   const isLinux = requires(process.platform === "linux", "not Linux");
@@ -275,7 +265,7 @@ describe("arguments that are not UTF-8", () => {
       return new Response(child.stderr).text();
     };
     expect(await run("caf\\351")).toContain("is not UTF-8");
-    expect(await run("caf\\357\\277\\275")).toContain("no node can be reached");
+    expect(await run("caf\\303\\251")).toContain("no node can be reached");
   });
 });
 
