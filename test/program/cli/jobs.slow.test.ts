@@ -1,76 +1,17 @@
 /** `import` and `rollback` on the keys of a queue, beside its worker, on a simulated cluster. */
 import { afterEach, describe, expect, test } from "bun:test";
-import { Command } from "@commander-js/extra-typings";
-import { UnrecoverableError } from "../../../src/client";
-import { addExport } from "../../../src/program/cli/commands/export";
-import { addImport } from "../../../src/program/cli/commands/import";
-import { addRollback } from "../../../src/program/cli/commands/rollback";
-import { startBalsa, type TestBalsa } from "../../../src/simulation/testing";
+import {
+  addDeadLetter,
+  balsa,
+  begin,
+  command,
+  HOUR_MS,
+  jobs,
+  mistake,
+  untilAborted,
+} from "./job-commands";
 
-let balsa: TestBalsa;
 afterEach(() => balsa.close());
-
-const HOUR_MS = 3_600_000;
-const untilAborted = (signal) =>
-  new Promise((resolve) => signal.addEventListener("abort", resolve));
-const jobs = (name: string, count: number, delayMs = 0) =>
-  Array.from({ length: count }, (_, at) => ({ id: `${name}/${count - at}`, value: at, delayMs }));
-
-/** Runs a command with `--json`. `wrapTxn` intercepts its transactions. */
-async function command(args: string[], { input = "", wrapTxn = (send, txn) => send(txn) } = {}) {
-  const { client } = balsa;
-  let [out, code] = ["", 0];
-  const context = {
-    client: {
-      page: (options) => client.page(options),
-      list: (options) => client.list(options),
-      watch: (options) => client.watch(options),
-      txn: (txn, options) => wrapTxn((sent) => client.txn(sent, options), txn),
-    },
-    terminal: {
-      write: async (text) => {
-        out += text;
-      },
-      printError: () => {},
-      readInput: async () => Buffer.from(input),
-    },
-    isJson: true,
-    signal: new AbortController().signal,
-    wallMs: () => balsa.now(),
-  };
-  const program = new Command();
-  for (const add of [addExport, addImport, addRollback]) {
-    add(program, async (body) => {
-      code = (await body(context)) ?? 0;
-    });
-  }
-  await program.parseAsync(args, { from: "user" });
-  return { code, out };
-}
-
-/** Makes a mistake, and returns the commands that undo it. */
-async function mistake(make = () => balsa.client.deletePrefix("mail/")) {
-  const { out: input } = await command(["export", "mail/"]);
-  const { revision } = await make();
-  const span = ["--to-revision", `${revision - 1}`, "--from-revision", `${revision}`];
-  return {
-    import: (options = {}) => command(["import"], { input, ...options }),
-    rollback: (options = {}) =>
-      command(["rollback", "--prefix", "mail/", ...span, "--yes"], options),
-  };
-}
-
-async function begin(options = {}) {
-  balsa = await startBalsa({ nodes: 1, ...options });
-  return balsa.client.queue("mail");
-}
-
-async function addDeadLetter(queue, id: string) {
-  await queue.add("old", { id });
-  const worker = await queue.work(() => Promise.reject(new UnrecoverableError("no address")));
-  await balsa.advance(1_000);
-  await worker.close();
-}
 
 /** A mutant: it sends each write of a transaction alone, in key order and without conditions. */
 async function writeSeparately(send, txn) {
@@ -144,26 +85,6 @@ describe.each(["import", "rollback"])("%s", (name) => {
 
   test("the mutant that writes the keys of a job separately is detected", async () => {
     expect(await restoreBesideWorker(1, writeSeparately)).not.toMatchObject(RESTORED);
-  });
-
-  test("leaves a job alone that was added again with the same ID", async () => {
-    const queue = await begin();
-    await addDeadLetter(queue, "report");
-    await queue.add("old", { id: "reminder", delayMs: 1_000 });
-    const undo = await mistake();
-    await queue.add("new", { id: "report", delayMs: HOUR_MS });
-    const addDuringCommand = async (send, txn) => {
-      await queue.add("new", { id: "reminder", delayMs: HOUR_MS });
-      return send(txn);
-    };
-    const { code, out } = await undo[name]({ wrapTxn: addDuringCommand });
-    expect({ code, ...JSON.parse(out) }).toMatchObject(
-      name === "import" ? { code: 0, imported: 0, skipped_jobs: 2 } : { code: 1, revision: null },
-    );
-    expect(await queue.counts()).toEqual({ ready: 0, delayed: 2, active: 0, dead: 0 });
-    expect(await queue.deadLetters.remove("report")).toBe(false);
-    expect(await queue.get("report")).toMatchObject({ value: "new" });
-    expect(await queue.get("reminder")).toMatchObject({ value: "new" });
   });
 
   test("can be repeated after an interruption, while the restored jobs are running", async () => {
@@ -243,21 +164,6 @@ describe.each(["import", "rollback"])("%s", (name) => {
     const items = await Array.fromAsync(balsa.client.list());
     expect(Object.fromEntries(items.map(({ key, value }) => [key, value]))).toEqual(values);
   });
-});
-
-test("a rollback deletes the jobs that a mistake added, but not one that has started", async () => {
-  const queue = await begin();
-  await balsa.client.set("other", 1);
-  const undo = await mistake(async () => {
-    await queue.addMany(jobs("wrong", 3));
-    return balsa.client.page({ limit: 1 });
-  });
-  await queue.work((_, signal) => untilAborted(signal));
-  await balsa.advance(1_000);
-  expect((await undo.rollback()).code).toBe(1);
-  expect(await queue.counts()).toEqual({ ready: 0, delayed: 0, active: 1, dead: 0 });
-  expect(await queue.get("wrong/3")).toMatchObject({ state: "active", value: 0 });
-  expect(await balsa.client.count("mail/jobs/")).toBe(1);
 });
 
 test("a repeated rollback does not run the jobs again that the first one restored", async () => {
