@@ -1,6 +1,8 @@
 /** What a node answers while it starts, stops or has no leader. */
+
 import { expect, test } from "bun:test";
-import { redirection, refusal } from "../../../src/api/etcd/availability";
+import { leaderFailure, redirection, refusal } from "../../../src/api/etcd/availability";
+import { noLeader, timedOut } from "../../../src/model/errors";
 import { FakeClock } from "../../support/fake-clock";
 import { bytes, complete, contextOf, testEtcd } from "./test-calls";
 
@@ -76,4 +78,36 @@ test("a redirected write has no effect, whether or not it requires a leader", as
     expect(await errorOf(PUT, { key: bytes("k") }, context)).toBe(`14 ${NOT_SENT}`);
   }
   expect((await read("k")).count).toBe(0);
+});
+
+test.each([
+  ["starting", { isStarting: true }],
+  ["leader", {}],
+  ["stopping", { leaving: true }],
+])("only a failure without effect is reported with the word %s", (word, facts) => {
+  const service = nodeThat(facts);
+  const unstarted = { path: PUT, headers: contextWith(GO) };
+  expect(leaderFailure(service, noLeader("cut off", "not_applied"))?.message).toEndWith(word);
+  for (const error of [noLeader("cut off", "unknown"), timedOut("too slow", "unknown")]) {
+    expect(leaderFailure(service, error)).toBeNull();
+    expect(leaderFailure(service, error, unstarted)).toBeNull();
+  }
+});
+
+test("a write that times out on a starting node is reported as a timeout", async () => {
+  const { node, refusal: errorOf } = testEtcd();
+  node.overrides.isStarting = true;
+  node.on("txn", () => Promise.reject(timedOut("too slow", "unknown")));
+  expect(await errorOf(PUT, { key: bytes("k") })).toBe("14 etcdserver: request timed out");
+});
+
+test("a serializable read waits for the replay even if each catch-up fails at once", async () => {
+  const { node, range: read, service } = testEtcd();
+  Object.assign(node.overrides, { isStarting: true, isReplaying: true });
+  const startMs = service.clock.nowMs();
+  node.on("catchUp", () => {
+    node.overrides.isReplaying = service.clock.nowMs() < startMs + 3_000;
+    return Promise.reject(noLeader("cut off", null));
+  });
+  expect((await read("k", "", { serializable: true })).count).toBe(0);
 });
