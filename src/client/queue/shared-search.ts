@@ -13,6 +13,7 @@
  * A lone call skips steps 2 and 3. A round ends when its last caller has left.
  */
 
+import { groupBy } from "../../base/group-by";
 import type { CallOptions } from "../http/call";
 import { onAbort } from "../http/signals";
 import { RevisionReader } from "../keys/revision-reader";
@@ -114,7 +115,7 @@ class SharedSearch {
     const latest = waiters.reduce((max, { revision }) => Math.max(max, revision), 0);
     const groups = groupBy(waiters, ({ isExact, revision }) => (isExact ? revision : latest));
     // After a failure, each caller continues by itself and gets its own error.
-    await Promise.allSettled([...groups].map(([at, group]) => this.search(at, [...group])));
+    await Promise.allSettled([...groups].map(([at, group]) => this.search(at, group)));
     for (const { settle } of waiters) settle(null);
     this.rounds--;
     this.schedule();
@@ -126,10 +127,11 @@ class SharedSearch {
     const bounds = { signal: abort.signal, timeoutMs: TIMEOUT_MS_MAX };
     const reader = new RevisionReader(store.client.calls, { revision }, () => bounds);
     const byId = groupBy(waiters, ({ id }) => id);
+    const unsettled = new Map([...byId].map(([id, group]) => [id, new Set(group)]));
     const wanted = new Map(waiters.map(({ id, job }) => [id, job.mod_revision]));
     for (const waiter of waiters) {
       waiter.onSettled = () => {
-        const others = byId.get(waiter.id);
+        const others = unsettled.get(waiter.id);
         if (others?.delete(waiter) && others.size === 0) wanted.delete(waiter.id);
         if (wanted.size === 0) abort.abort();
       };
@@ -141,17 +143,7 @@ class SharedSearch {
     };
     await Promise.all(waiters.filter((waiter) => waiter.revision < revision).map(dropIfEnded));
     for await (const candidate of new StateSearch(store, reader).candidates(wanted)) {
-      for (const { settle } of byId.get(candidate.id) ?? []) settle(candidate);
+      for (const { settle } of unsettled.get(candidate.id) ?? []) settle(candidate);
     }
   }
-}
-
-/** Node 20 lacks `Map.groupBy`. */
-function groupBy<Key>(waiters: readonly Waiter[], keyOf: (waiter: Waiter) => Key) {
-  const groups = new Map<Key, Set<Waiter>>();
-  for (const waiter of waiters) {
-    const key = keyOf(waiter);
-    groups.set(key, (groups.get(key) ?? new Set<Waiter>()).add(waiter));
-  }
-  return groups;
 }

@@ -1,12 +1,12 @@
 /** Registry of all statecharts, by name. */
 import { type AnyStateMachine, createMachine } from "xstate";
+import { groupBy } from "../../base/group-by";
 import { enrollmentMachine } from "../enrollment/enrollment.machine";
 import { acceptanceMachine } from "../links/acceptance.machine";
 import { connectionMachine } from "../links/connection.machine";
 import { raftMachine } from "../raft/raft.machine";
 import { type Transition, transitions } from "../raft/replicator";
 import { snapshotterMachine } from "../snapshots/snapshotter.machine";
-import { groupBy } from "./definition";
 
 type Row = readonly Transition<never>[];
 type Leaf = readonly [state: string, events: Readonly<Record<string, Row>>];

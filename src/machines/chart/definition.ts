@@ -1,5 +1,7 @@
 /** Describes a statechart as plain data, with actions and guards identified by name. */
+
 import type { AnyStateMachine, AnyStateNode } from "xstate";
+import { groupBy } from "../../base/group-by";
 
 export interface ChartState {
   /** Dotted path of the state. The root uses its own name. */
@@ -84,19 +86,6 @@ export function* walkStates(node: AnyStateNode): Generator<AnyStateNode> {
 }
 
 type Definition = NonNullable<AnyStateNode["always"]>[number];
-
-/** `Map.groupBy` for code that runs in the simulator, because Node 20 lacks it. */
-export function groupBy<Item, Key>(
-  items: readonly Item[],
-  keyOf: (item: Item) => Key,
-): ReadonlyMap<Key, readonly Item[]> {
-  const groups = new Map<Key, readonly Item[]>();
-  for (const item of items) {
-    const key = keyOf(item);
-    groups.set(key, [...(groups.get(key) ?? []), item]);
-  }
-  return groups;
-}
 
 /** Returns the transitions declared directly on `source`, in evaluation order. */
 export function listTransitions(source: AnyStateNode): readonly Transition[] {

@@ -3,10 +3,11 @@
  * arrow between children of different parent states, so such an arrow connects the parents and its
  * label names the real source and target.
  */
+
 import type { AnyStateMachine, AnyStateNode } from "xstate";
+import { groupBy } from "../../base/group-by";
 import {
   allTransitions,
-  groupBy,
   listActionNames,
   listTransitions,
   type Transition,

@@ -3,9 +3,11 @@
  * whose bookkeeping would take longer than the work. The table is derived from the machine, so
  * overridden rules also apply on the fast path.
  */
+
 import type { AnyStateNode } from "xstate";
 import { assert } from "../../base/assert";
-import { groupBy, listActionNames, listTransitions, walkStates } from "../chart/definition";
+import { groupBy } from "../../base/group-by";
+import { listActionNames, listTransitions, walkStates } from "../chart/definition";
 import { isConfigurationPending, isFromMember } from "./context";
 import { raftMachine } from "./raft.machine";
 import { findRule, type Rule } from "./setup";

@@ -1,6 +1,8 @@
 /** Decides whether the new objects of a result could be copies that have lost hidden fields. */
+
+import { groupBy } from "../../../base/group-by";
 import type { SchemaIssue } from "../../model/errors";
-import { groupBy, type Origins, readText } from "./origins";
+import { type Origins, readText } from "./origins";
 import {
   type Container,
   type Difference,

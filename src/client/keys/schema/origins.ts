@@ -5,6 +5,7 @@
  * has recognized, or the whole value. After a probe, a clone is recognized too, if it is in the
  * array or field of its original, and either has its `id` or is entirely unchanged.
  */
+import { groupBy } from "../../../base/group-by";
 import { isBytes } from "../../arguments/storable";
 import type { Probe } from "./probe";
 import {
@@ -147,17 +148,3 @@ function hasEqualItems({ children, value }: ResultNode): boolean {
 const hasItemsInPlace = (array: Container, { differences, stored }: Part): boolean =>
   lengthOf(array) === lengthOf(stored) &&
   [...differences].every(([index, { text }]) => hasText(array[index], text));
-
-/** `Map.groupBy`, which Node 20 lacks. */
-export function groupBy<Item>(
-  items: readonly Item[],
-  keyOf: (item: Item) => string,
-): Map<string, Item[]> {
-  const groups = new Map<string, Item[]>();
-  for (const item of items) {
-    const key = keyOf(item);
-    if (groups.has(key)) groups.get(key)?.push(item);
-    else groups.set(key, [item]);
-  }
-  return groups;
-}

@@ -6,10 +6,11 @@
  * from such an object, under the same name, then that value counts as left alone. Hidden fields
  * have no value to go by, so they are never given to such an object.
  */
+import { groupBy } from "../../../base/group-by";
 import { typeTag } from "../../arguments/storable";
 import type { SchemaIssue } from "../../model/errors";
 import { findLostField, mayHaveSpreads, visibleNames } from "./hidden-fields";
-import { groupBy, Origins, type ResultNode, readText } from "./origins";
+import { Origins, type ResultNode, readText } from "./origins";
 import type { Probe } from "./probe";
 import {
   type Container,
