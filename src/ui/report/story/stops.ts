@@ -42,76 +42,110 @@ const fromIntent = (absence: Absence): Absence =>
     ? { ...absence, start: around(absence.intent.atMs), fromMs: absence.intent.atMs }
     : absence;
 
+type Group = [Absence, ...Absence[]];
+
 export function describeStops(
   records: Records,
   absences: readonly Absence[],
   changes: readonly MemberChange[],
   tenures: readonly Tenure[],
 ): readonly Fault[] {
-  const removalOf = ({ node }: Absence): MemberChange | undefined =>
-    changes.find((each) => each.node === node && each.change === "removed");
-  const removedMs = ({ node }: Absence): number => findRemovedMs(records, changes, node);
-  const describeReturn = (absence: Absence): string => {
-    const { ending, toMs } = absence;
-    const removal = removalOf(absence);
-    if (removal && removal.atMs < toMs) {
-      const isReplaced = changes.some((each) => each !== removal && each.index === removal.index);
-      const change = isReplaced ? "replacement" : "removal";
-      const event = removal.isRecovery ? "recovery" : change;
-      return `had no recorded return before the ${event} at ${formatTime(removal.atMs)}`;
-    }
-    if (removedMs(absence) < toMs)
-      return `had no recorded return, and had left by ${formatUpperBound(removedMs(absence))}`;
-    if (toMs === NEVER_MS) return "had no recorded return";
-    if (ending === "gap") return "ran again at a time that the records do not show";
-    return `${ending}${ending === "resumed" ? "" : " again"} at ${formatTime(toMs)}`;
-  };
-  const groups: [Absence, ...Absence[]][] = [];
-  for (const absence of absences.map(fromIntent).sort((a, b) => a.fromMs - b.fromMs)) {
-    const { fromMs, intent, kind, node, start } = absence;
-    // The membership explains why a node exits when it is removed or replaces itself.
-    const isLeaving = intent && intent.code !== "shutdown" && removedMs(absence) !== NEVER_MS;
-    if (isLeaving || fromMs >= removedMs(absence)) continue;
-    const isTogether = (other: Absence): boolean =>
-      other.kind === kind &&
-      other.node !== node &&
-      overlaps(other, absence) &&
-      overlaps(onsetOf(other.start), onsetOf(start), TOGETHER_MS_MAX);
-    const group = kind === "failed" ? undefined : groups.find((each) => each.every(isTogether));
+  const faulty = absences.map(fromIntent).filter((each) => !isDeparture(records, changes, each));
+  return groupTogether(faulty).map((group) => describeGroup(records, changes, tenures, group));
+}
+
+/** The membership explains why a node exits when it is removed or replaces itself. */
+function isDeparture(
+  records: Records,
+  changes: readonly MemberChange[],
+  { fromMs, intent, node }: Absence,
+): boolean {
+  const removedMs = findRemovedMs(records, changes, node);
+  const isLeaving = intent && intent.code !== "shutdown" && removedMs !== NEVER_MS;
+  return isLeaving || fromMs >= removedMs;
+}
+
+/** An error has its own reason, so it is never grouped. */
+const isTogether = (one: Absence, other: Absence): boolean =>
+  one.kind !== "failed" &&
+  one.kind === other.kind &&
+  one.node !== other.node &&
+  overlaps(one, other) &&
+  overlaps(onsetOf(one.start), onsetOf(other.start), TOGETHER_MS_MAX);
+
+function groupTogether(absences: readonly Absence[]): readonly Group[] {
+  const groups: Group[] = [];
+  for (const absence of absences.toSorted((a, b) => a.fromMs - b.fromMs)) {
+    const group = groups.find((each) => each.every((member) => isTogether(member, absence)));
     if (group) group.push(absence);
     else groups.push([absence]);
   }
-  return groups.map((group): Fault => {
-    const [{ exit, fromMs, intent, kind, start: first }] = group;
-    const onset = cover(group.map(({ start }) => onsetOf(start)));
-    const start = { atMs: first.atMs, earliestMs: onset.fromMs, latestMs: onset.toMs };
-    const { nodes, subject } = subjectOf(records, tenures, group);
-    const verb =
-      kind === "shutdown" && intent?.code === "rejoining"
-        ? "stopped to apply for membership again"
-        : TITLES[kind].replace("WAS", group.length === 1 ? "was" : "were");
-    const when = formatMoment(start);
+  return groups;
+}
+
+function describeGroup(
+  records: Records,
+  changes: readonly MemberChange[],
+  tenures: readonly Tenure[],
+  group: Group,
+): Fault {
+  const [{ fromMs, kind, start: first }] = group;
+  const onset = cover(group.map(({ start }) => onsetOf(start)));
+  const start = { atMs: first.atMs, earliestMs: onset.fromMs, latestMs: onset.toMs };
+  const { nodes, subject } = subjectOf(records, tenures, group);
+  const endMs = ({ node, toMs }: Absence): number =>
+    Math.min(toMs, findRemovedMs(records, changes, node));
+  const endings = Map.groupBy(
+    group.toSorted((a, b) => ascending(a.toMs, b.toMs)),
+    (absence) => describeReturn(records, changes, absence),
+  );
+  return {
+    kind,
+    nodes,
+    start,
+    fromMs,
+    title: `${subject} ${verbOf(group)}`,
+    toMs: Math.max(...group.map(endMs)),
+    sentences: [`${subject} ${describeOnset(group, formatMoment(start))}`],
+    hasGap: group.some(({ ending }) => ending === "gap"),
+    endings: [...endings].map(
+      ([ending, own]) => `${records.nodes(own.map(({ node }) => node))} ${ending}`,
+    ),
+    ...(CAVEATS[kind] && { caveat: `${CAVEATS[kind]} ${records.nodes(nodes)}` }),
+  };
+}
+
+const verbOf = ([{ intent, kind }, ...others]: Group): string =>
+  kind === "shutdown" && intent?.code === "rejoining"
+    ? "stopped to apply for membership again"
+    : TITLES[kind].replace("WAS", others.length === 0 ? "was" : "were");
+
+function describeOnset(group: Group, when: string): string {
+  const [{ exit, kind }] = group;
+  const verb = verbOf(group);
+  if (group.some(({ mayHaveHung }) => mayHaveHung)) {
     const later = kind === "exited" ? kind : verb;
-    const opening = group.some(({ mayHaveHung }) => mayHaveHung)
-      ? `${subject} stopped responding ${when}, and ${later}, possibly after hanging`
-      : `${subject} ${verb} ${when}${kind === "failed" ? `: ${exit?.reason}` : ""}`;
-    const endings = Map.groupBy(
-      group.toSorted((a, b) => ascending(a.toMs, b.toMs)),
-      describeReturn,
-    );
-    return {
-      kind,
-      nodes,
-      start,
-      fromMs,
-      title: `${subject} ${verb}`,
-      toMs: Math.max(...group.map((each) => Math.min(each.toMs, removedMs(each)))),
-      sentences: [opening],
-      hasGap: group.some(({ ending }) => ending === "gap"),
-      endings: [...endings].map(
-        ([ending, own]) => `${records.nodes(own.map(({ node }) => node))} ${ending}`,
-      ),
-      ...(CAVEATS[kind] && { caveat: `${CAVEATS[kind]} ${records.nodes(nodes)}` }),
-    };
-  });
+    return `stopped responding ${when}, and ${later}, possibly after hanging`;
+  }
+  return `${verb} ${when}${kind === "failed" ? `: ${exit?.reason}` : ""}`;
+}
+
+function describeReturn(
+  records: Records,
+  changes: readonly MemberChange[],
+  { ending, node, toMs }: Absence,
+): string {
+  const removal = changes.find((each) => each.node === node && each.change === "removed");
+  if (removal && removal.atMs < toMs) {
+    const isReplaced = changes.some((each) => each !== removal && each.index === removal.index);
+    const change = isReplaced ? "replacement" : "removal";
+    const event = removal.isRecovery ? "recovery" : change;
+    return `had no recorded return before the ${event} at ${formatTime(removal.atMs)}`;
+  }
+  const removedMs = findRemovedMs(records, changes, node);
+  if (removedMs < toMs)
+    return `had no recorded return, and had left by ${formatUpperBound(removedMs)}`;
+  if (toMs === NEVER_MS) return "had no recorded return";
+  if (ending === "gap") return "ran again at a time that the records do not show";
+  return `${ending}${ending === "resumed" ? "" : " again"} at ${formatTime(toMs)}`;
 }
