@@ -77,7 +77,7 @@ export interface QueueParts {
 }
 
 interface QueueSettings {
-  readonly noun: "writes" | "reads" | "membership changes";
+  readonly noun: "writes" | "reads" | "membership changes" | "leadership transfers";
   /** The outcome to report for a request that was never sent. Null for reads. */
   readonly unsentOutcome: "not_applied" | null;
   /** Maximum number of pending requests. Further ones are rejected with `overloaded`. */
