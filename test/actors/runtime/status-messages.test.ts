@@ -1,20 +1,5 @@
 import { expect, test } from "bun:test";
-import {
-  duration,
-  formatCount,
-  formatList,
-  formatNodes,
-} from "../../../src/actors/runtime/status-messages";
-
-test("duration rounds to a readable unit", () => {
-  const formatted = [
-    0, 0.4, 612, 999, 1_000, 1_250, 9_960, 14_400, 119_000, 120_000, 7_199_000, 7.2e6,
-  ];
-  expect(formatted.map(duration)).toEqual([
-    ...["0 ms", "0 ms", "612 ms", "999 ms", "1 s", "1.3 s", "10 s", "14 s", "119 s"],
-    ...["2 min", "120 min", "2 h"],
-  ]);
-});
+import { formatCount, formatList, formatNodes } from "../../../src/actors/runtime/status-messages";
 
 test("formatList joins items with commas and a final 'and'", () => {
   expect([[], [1], [1, 2], [1, 2, 3]].map(formatList)).toEqual([

@@ -1,4 +1,5 @@
 /** `balsa backup` writes only complete backups, and replaces only regular files. */
+
 import { afterAll, describe, expect, test } from "bun:test";
 import {
   chmodSync,
@@ -12,8 +13,8 @@ import {
 } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { formatBytes } from "../../../src/base/wording";
 import { noLeader } from "../../../src/model/errors";
-import { formatSize } from "../../../src/program/cli/format";
 import { replacePieces } from "../../api/rest/test-api";
 import { foldOf, snapshotOf } from "../../store/snapshots/snapshot-rig";
 import { TestCli } from "./command-line";
@@ -58,7 +59,7 @@ describe("backup", () => {
     const cli = new TestCli();
     replacePieces(cli.node, pieces);
     const file = join(folder, "a.backup");
-    const expected = `${file}: ${formatSize(whole.length)} at revision 0\n`;
+    const expected = `${file}: ${formatBytes(whole.length)} at revision 0\n`;
     expect((await cli.run(["backup", file])).out).toBe(expected);
     expect(new Uint8Array(readFileSync(file))).toEqual(whole);
     writeFileSync(file, "mine");

@@ -200,7 +200,7 @@ describe("dead letters", () => {
     const first = { id: "a\x07", attempts: 5, failed_at_ms: 1_000, value: { to: "a\x07" } };
     expect(out).toMatchObject({ items: [first], more: true });
     const table = await cli.run(["queue", "dead", name], { wallMs: () => 4_000 });
-    expect(table.out).toMatch(/^b +5 +3.0s ago +timeout +\{"to":"b"\}$/m);
+    expect(table.out).toMatch(/^b +5 +3s ago +timeout +\{"to":"b"\}$/m);
     const long = await cli.run(["queue", "dead", name, "--long", "--limit", "1"]);
     expect(long.out).toEndWith("\n  two\n");
     const missing = await cli.run(["queue", "retry", name, "c\x07"]);

@@ -17,10 +17,10 @@ test("prints the memory by kind, prefix and account, and the budgets in use", as
   ];
   const { code, err, out } = await cli.run(["usage"]);
   expect([code, err]).toEqual([0, ""]);
-  expect(out).toStartWith("The data uses 294 KiB, 28 % of the memory quota of 1.0 MiB.\n");
+  expect(out).toStartWith("The data uses 294 KiB, 28 % of the memory quota of 1 MiB.\n");
   expect(out).toMatch(/^ *293 KiB +0 bytes +1 +jobs\/$/m);
   expect(out).toMatch(/^\(no account\) +1 +0 +0 +\d+ bytes$/m);
-  expect(out).toMatch(/^ +1 +large_responses +2.0 KiB +4.0 KiB +10.0.0.7:5000 2.0 KiB$/m);
+  expect(out).toMatch(/^ +1 +large_responses +2 KiB +4 KiB +10.0.0.7:5000 2 KiB$/m);
   expect(out).toMatch(/^[ -~\n]+bell[ -~\n]+$/);
 });
 

@@ -1,13 +1,14 @@
 /** The `backup`, `backup list` and `backup verify` commands. */
+
 import type { CommandUnknownOpts } from "@commander-js/extra-typings";
 import { escapeControls } from "../../../base/control-characters";
+import { formatBytes } from "../../../base/wording";
 import { type Backup, isClientError } from "../../../client/index";
 import { createLoadingCheck } from "../../../platform/memory";
 import { readPositive } from "../arguments";
 import { type Context, printResult, type Run } from "../context";
 import { withExamples } from "../examples";
 import { UsageError } from "../exit-codes";
-import { formatSize } from "../format";
 import { assertReplaceable, writeAtomically } from "../output-file";
 import { createProgress } from "../progress";
 import { type Column, renderTable } from "../table";
@@ -166,7 +167,7 @@ async function verify(context: Context, path: string, verifyBackup: VerifyBackup
     context.signal.throwIfAborted();
     checkMemory();
     progress(
-      () => `${step} ${formatSize(bytes)}${total === null ? "" : ` of ${formatSize(total)}`}`,
+      () => `${step} ${formatBytes(bytes)}${total === null ? "" : ` of ${formatBytes(total)}`}`,
     );
   };
   const found = await verifyBackup(path, onProgress, waitingOf(context)).finally(() =>
@@ -220,7 +221,7 @@ async function save(context: Context, file: string, wanted: Wanted): Promise<und
   return printResult(
     context,
     result,
-    () => `${escapeControls(file)}: ${formatSize(bytes)} at revision ${revision}\n`,
+    () => `${escapeControls(file)}: ${formatBytes(bytes)} at revision ${revision}\n`,
   );
 }
 
@@ -235,7 +236,7 @@ async function copy(
   for await (const chunk of stream) {
     await write(chunk);
     bytes += chunk.byteLength;
-    progress(() => `downloaded ${formatSize(bytes)}`);
+    progress(() => `downloaded ${formatBytes(bytes)}`);
   }
   return bytes;
 }

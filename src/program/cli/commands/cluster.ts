@@ -1,9 +1,10 @@
 /** The `transfer`, `snapshot` and `upgrade` commands. */
+
 import type { CommandUnknownOpts } from "@commander-js/extra-typings";
+import { formatBytes } from "../../../base/wording";
 import { isClientError } from "../../../client/index";
 import { type Context, printResult, type Run } from "../context";
 import { withExamples } from "../examples";
-import { formatSize } from "../format";
 import { findMemberId, nodeLabel, readMember } from "../member-names";
 
 export function addClusterCommands(program: CommandUnknownOpts, run: Run): void {
@@ -34,7 +35,7 @@ export function addClusterCommands(program: CommandUnknownOpts, run: Run): void 
           context,
           result,
           () =>
-            `node ${node} has a snapshot of ${formatSize(bytes)} ` +
+            `node ${node} has a snapshot of ${formatBytes(bytes)} ` +
             `at entry ${index} of term ${term}\n`,
         );
       }),

@@ -5,7 +5,7 @@ import type { ListedKey, ListOptions } from "../../../client/index";
 import { readPositive } from "../arguments";
 import { type Context, printResult, type Run } from "../context";
 import { withExamples } from "../examples";
-import { formatKey, formatTtl } from "../format";
+import { formatAge, formatKey } from "../format";
 import { keyOrPrefix, prefixOption } from "../prefix-option";
 import { type Column, renderTable } from "../table";
 import { formatValueCell, toJson } from "../values";
@@ -117,7 +117,7 @@ const COLUMNS: readonly Column<ListedKey>[] = [
 
 const TTL_COLUMN: Column<ListedKey> = {
   heading: "TTL",
-  cell: ({ expires_in_ms: leftMs }) => (leftMs === undefined ? "-" : formatTtl(leftMs)),
+  cell: ({ expires_in_ms: leftMs }) => (leftMs === undefined ? "-" : formatAge(leftMs)),
   isNumber: true,
 };
 

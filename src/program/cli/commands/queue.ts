@@ -27,7 +27,7 @@ import { type Context, printResult, type Run } from "../context";
 import { withExamples } from "../examples";
 import { EXIT, UsageError } from "../exit-codes";
 import { asPossibleRepeat } from "../failure";
-import { escapeControls, formatTtl } from "../format";
+import { escapeControls, formatAge } from "../format";
 import { type Column, renderTable } from "../table";
 import { formatValueCell } from "../values";
 import { readValueArgument, valueKind } from "./keys";
@@ -168,7 +168,7 @@ const QUEUE_COLUMNS: readonly Column<QueueRow>[] = [
   },
   {
     heading: "OLDEST",
-    cell: ({ oldest_job_age_ms: ageMs }) => (ageMs === null ? "-" : formatTtl(ageMs)),
+    cell: ({ oldest_job_age_ms: ageMs }) => (ageMs === null ? "-" : formatAge(ageMs)),
     isNumber: true,
   },
 ];
@@ -217,7 +217,7 @@ const shorten = (text: string): string => truncate(text, CELL_LENGTH_MAX);
 const deadColumns = (nowMs: number): readonly Column<DeadLetter>[] => [
   { heading: "ID", cell: ({ id }) => id },
   { heading: "ATTEMPTS", cell: ({ attempts }) => `${attempts}`, isNumber: true },
-  { heading: "FAILED", cell: (row) => `${formatTtl(Math.max(0, nowMs - row.failedAtMs))} ago` },
+  { heading: "FAILED", cell: (row) => `${formatAge(Math.max(0, nowMs - row.failedAtMs))} ago` },
   { heading: "ERROR", cell: ({ error }) => shorten(error) },
   { heading: "VALUE", cell: ({ value }) => shorten(formatValueCell(value)) },
 ];
@@ -225,7 +225,7 @@ const deadColumns = (nowMs: number): readonly Column<DeadLetter>[] => [
 /** Indents the error, so that its text cannot be mistaken for another dead letter. */
 function formatInFull(letter: DeadLetter, nowMs: number): string {
   const { attempts, failedAtMs, id, value } = letter;
-  const age = formatTtl(Math.max(0, nowMs - failedAtMs));
+  const age = formatAge(Math.max(0, nowMs - failedAtMs));
   const lines = [
     `value: ${formatValueCell(value)}`,
     ...escapeControlsInLines(describeFailure(letter)).split("\n"),

@@ -3,7 +3,7 @@ import type { CommandUnknownOpts } from "@commander-js/extra-typings";
 import { readDuration, readInteger } from "../arguments";
 import { printResult, type Run } from "../context";
 import { withExamples } from "../examples";
-import { formatTtl } from "../format";
+import { formatAge } from "../format";
 import { idempotencyKey, reportNotFound } from "./keys";
 
 export function addTouch(program: CommandUnknownOpts, run: Run): void {
@@ -18,7 +18,7 @@ export function addTouch(program: CommandUnknownOpts, run: Run): void {
         const { client, signal } = context;
         const touched = await client.touch(key, { ...options, signal, ttlMs });
         if (!touched) return reportNotFound(context, key);
-        return printResult(context, { key, touched }, () => `expires in ${formatTtl(ttlMs)}\n`);
+        return printResult(context, { key, touched }, () => `expires in ${formatAge(ttlMs)}\n`);
       }),
     );
   withExamples(touch, ["balsa touch sessions/a --ttl 30m"]);

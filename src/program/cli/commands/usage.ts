@@ -2,6 +2,7 @@
 
 import type { CommandUnknownOpts } from "@commander-js/extra-typings";
 import { formatName } from "../../../base/control-characters";
+import { formatBytes } from "../../../base/wording";
 import {
   type BudgetsAnswer,
   type BudgetUsage,
@@ -14,7 +15,7 @@ import { USAGE_ITEMS_DEFAULT, USAGE_ITEMS_MAX } from "../../../model/limits";
 import { readPositive } from "../arguments";
 import { type Context, printResult, type Run } from "../context";
 import { withExamples } from "../examples";
-import { escapeControls, formatSize } from "../format";
+import { escapeControls } from "../format";
 import { type Column, renderTable } from "../table";
 
 /** How long to wait for the budgets of the other nodes. */
@@ -92,11 +93,11 @@ function render(usage: UsageAnswer, others: readonly BudgetsAnswer[], context: C
 
 function describeQuota({ quota, total }: UsageAnswer): string {
   const dataBytes = total.key_bytes + total.lease_bytes + total.result_bytes;
-  const uses = `The data uses ${formatSize(dataBytes)}`;
+  const uses = `The data uses ${formatBytes(dataBytes)}`;
   if (quota === null) return `${uses}. There is no memory quota.`;
   const share = `${Math.floor((100 * dataBytes) / quota.bytes)} %`;
   const effect = quota.state === "full" ? " Writes that add data are rejected." : "";
-  return `${uses}, ${share} of the memory quota of ${formatSize(quota.bytes)}.${effect}`;
+  return `${uses}, ${share} of the memory quota of ${formatBytes(quota.bytes)}.${effect}`;
 }
 
 type TotalRow = readonly [what: string, count: string, bytes: number];
@@ -111,12 +112,12 @@ const totalRows = ({ total }: UsageAnswer): readonly TotalRow[] => [
 const TOTAL_COLUMNS: readonly Column<TotalRow>[] = [
   { heading: "MEMORY", cell: ([what]) => what },
   { heading: "COUNT", cell: ([, count]) => count, isNumber: true },
-  { heading: "SIZE", cell: ([, , bytes]) => formatSize(bytes) },
+  { heading: "SIZE", cell: ([, , bytes]) => formatBytes(bytes) },
 ];
 
 const SIZE_COLUMNS: readonly Column<PrefixUsage>[] = [
-  { heading: "SIZE", cell: ({ key_bytes }) => formatSize(key_bytes), isNumber: true },
-  { heading: "HISTORY", cell: ({ history_bytes }) => formatSize(history_bytes), isNumber: true },
+  { heading: "SIZE", cell: ({ key_bytes }) => formatBytes(key_bytes), isNumber: true },
+  { heading: "HISTORY", cell: ({ history_bytes }) => formatBytes(history_bytes), isNumber: true },
   { heading: "KEYS", cell: ({ keys }) => `${keys}`, isNumber: true },
 ];
 const PREFIX_COLUMN: Column<PrefixUsage> = {
@@ -137,11 +138,11 @@ const OWNER_COLUMNS: readonly Column<OwnerUsage>[] = [
   { heading: "LEASES", cell: ({ leases }) => `${leases}`, isNumber: true },
   { heading: "SESSIONS", cell: ({ sessions }) => `${sessions}`, isNumber: true },
   { heading: "RESULTS", cell: ({ results }) => `${results}`, isNumber: true },
-  { heading: "SIZE", cell: (row) => formatSize(row.lease_bytes + row.result_bytes) },
+  { heading: "SIZE", cell: (row) => formatBytes(row.lease_bytes + row.result_bytes) },
 ];
 
 const formatAmount = ({ unit }: BudgetUsage, amount: number): string =>
-  unit === "bytes" ? formatSize(amount) : `${amount}`;
+  unit === "bytes" ? formatBytes(amount) : `${amount}`;
 
 function formatHolders(budget: BudgetUsage): string {
   const shown = budget.holders

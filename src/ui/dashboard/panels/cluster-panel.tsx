@@ -1,12 +1,13 @@
 /** Shows the nodes, the links between them, and actions for the selected node. */
 
 import { useSignal } from "@preact/signals";
+import { formatBytes } from "../../../base/wording";
 import { mayOperate } from "../../../client/admin/own-rights";
 import type { ClientError, SnapshotAnswer } from "../../../client/index";
 import { attempt } from "../live/clients";
 import type { ClusterFeed } from "../live/cluster-feed";
 import { nodeName } from "../live/node-names";
-import { formatBytes, formatCount } from "../view/formats";
+import { formatCount } from "../view/formats";
 import { type NodeView, roleTitle } from "../view/node-view";
 import { ClusterFigure, type LinkState } from "./cluster-figure";
 import { Confirmation } from "./confirmation";

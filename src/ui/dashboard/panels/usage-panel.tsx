@@ -3,12 +3,12 @@
 import { useSignal } from "@preact/signals";
 import { useEffect } from "preact/hooks";
 import { formatName } from "../../../base/control-characters";
-import { truncate } from "../../../base/wording";
+import { formatBytes, truncate } from "../../../base/wording";
 import type { BudgetUsage, OwnerUsage, PrefixUsage, UsageAnswer } from "../../../client/index";
 import { nowMs } from "../live/clock";
 import type { NodeFeed } from "../live/node-feed";
 import { nodeName } from "../live/node-names";
-import { formatBytes, formatCount, formatNameList, keyTitle } from "../view/formats";
+import { formatCount, formatNameList, keyTitle } from "../view/formats";
 import { describeReadLimit } from "../view/rights";
 import { usePage } from "./page-context";
 import { Panel } from "./panel";

@@ -1,4 +1,5 @@
-/** Formats numbers, durations, sizes and times. */
+/** Formats numbers, durations and times. */
+import { duration } from "../../../base/wording";
 
 const grouped = new Intl.NumberFormat("en", { maximumFractionDigits: 0 });
 
@@ -16,30 +17,8 @@ export function formatRate(value: number | null): string {
   return value > 0 && value < 9.95 ? value.toFixed(1) : grouped.format(value);
 }
 
-/** Formats a duration as `0.42 ms`, `12 ms`, `1.2 s`, `4 min` and so on, and null as a dash. */
-export function formatDuration(ms: number | null): string {
-  if (ms === null) return "–";
-  if (ms < 9.95) return `${ms < 0.995 ? ms.toFixed(2) : ms.toFixed(1)} ms`;
-  if (ms < 999.5) return `${Math.round(ms)} ms`;
-  if (ms < 9_950) return `${(ms / 1_000).toFixed(1)} s`;
-  if (ms < 59_500) return `${Math.round(ms / 1_000)} s`;
-  if (ms < 3_570_000) return `${Math.round(ms / 60_000)} min`;
-  if (ms < 84_600_000) return `${Math.round(ms / 3_600_000)} h`;
-  return `${Math.round(ms / 86_400_000)} d`;
-}
-
-const BYTE_UNITS = ["B", "KiB", "MiB", "GiB", "TiB"] as const;
-
-/** `640 B`, `1.5 MiB`. */
-export function formatBytes(value: number): string {
-  let [scaled, unit] = [value, 0];
-  while (scaled >= 1_024 && unit < BYTE_UNITS.length - 1) {
-    scaled /= 1_024;
-    unit += 1;
-  }
-  const digits = unit === 0 || scaled >= 99.95 ? 0 : 1;
-  return `${scaled.toFixed(digits)} ${BYTE_UNITS[unit]}`;
-}
+/** Formats a duration, and null as a dash. */
+export const formatDuration = (ms: number | null): string => (ms === null ? "–" : duration(ms));
 
 const timeFormat = (timeZone?: string) =>
   new Intl.DateTimeFormat("en-GB", {

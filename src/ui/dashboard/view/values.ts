@@ -2,8 +2,8 @@
 
 import { JsonText } from "../../../base/json/parts";
 import { messageOf } from "../../../base/thrown";
-import { truncate } from "../../../base/wording";
-import { escapeInvisible, formatBytes } from "./formats";
+import { formatBytes, truncate } from "../../../base/wording";
+import { escapeInvisible } from "./formats";
 
 /** How the editor's text becomes a value. */
 export type ValueForm = "text" | "json";

@@ -34,7 +34,7 @@ test("displays and saves stored JSON without reserializing it", () => {
 });
 
 test("previews a binary value as its size", () => {
-  expect(formatPreview({ value: new Uint8Array(100) }, 10)).toBe("100 B of binary data");
+  expect(formatPreview({ value: new Uint8Array(100) }, 10)).toBe("100 bytes of binary data");
 });
 
 test("reports a JSON syntax error, and null for valid JSON", () => {
