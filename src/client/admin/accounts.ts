@@ -1,6 +1,5 @@
 /** Authentication and account management. */
 
-import { copyOptionsOf } from "../arguments/copies";
 import { checkFields } from "../arguments/option-checks";
 import type { Calls } from "../calls/calls";
 import { traceCalls } from "../calls/tracing";
@@ -63,21 +62,6 @@ export class Accounts {
       "revokeRole",
     ] as const;
     traceCalls(Accounts.prototype, names, ({ calls }) => [calls], "accounts.");
-    copyOptionsOf(Accounts.prototype, {
-      own: 0,
-      list: 0,
-      enable: 1,
-      disable: 0,
-      add: 1,
-      grant: 2,
-      setPassword: 2,
-      remove: 1,
-      listRoles: 0,
-      setRole: 2,
-      removeRole: 1,
-      grantRole: 2,
-      revokeRole: 2,
-    });
   }
 
   /** @internal */
@@ -248,10 +232,10 @@ export class Accounts {
     request: ApiRequest,
     options: CallOptions,
   ): Promise<Data> {
-    this.calls.checkOptions("accounts", options);
+    const checked = this.calls.checkedOptions("accounts", options);
     const repetition = request.method === undefined ? "read" : "once";
     return (
-      await this.calls.run({ retryPolicy: repetition, shape, send: jsonRequest(request) }, options)
+      await this.calls.run({ retryPolicy: repetition, shape, send: jsonRequest(request) }, checked)
     ).data;
   }
 }

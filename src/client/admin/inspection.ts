@@ -1,6 +1,5 @@
 /** Diagnostics and state machine inspection. */
 
-import { copyOptionsOf } from "../arguments/copies";
 import type { CallName } from "../arguments/option-checks";
 import type { Calls } from "../calls/calls";
 import { traceCalls } from "../calls/tracing";
@@ -73,19 +72,6 @@ export class Inspection {
       "budgets",
     ] as const;
     traceCalls(Inspection.prototype, names, ({ calls }) => [calls], "inspection.");
-    copyOptionsOf(Inspection.prototype, {
-      machines: 0,
-      transitions: 0,
-      follow: 0,
-      chart: 1,
-      live: 0,
-      followLive: 0,
-      load: 0,
-      settings: 0,
-      why: 0,
-      usage: 0,
-      budgets: 0,
-    });
   }
 
   /** @internal */
@@ -107,10 +93,11 @@ export class Inspection {
    * @example
    * const { items } = await client.inspection.transitions({ machine: "raft", limit: 20 });
    */
-  transitions(options: TransitionsOptions = {}): Promise<TransitionsAnswer> {
-    const { from, limit, machine } = { ...options };
+  async transitions(options: TransitionsOptions = {}): Promise<TransitionsAnswer> {
+    const checked = this.calls.checkedOptions("inspection.transitions", options);
+    const { from, limit, machine } = checked;
     const request = { path: "/v1/inspect/transitions", query: { from, limit, machine } };
-    return this.read("inspection.transitions", isTransitionsAnswer, request, options);
+    return this.send(isTransitionsAnswer, request, checked);
   }
 
   /**
@@ -207,11 +194,11 @@ export class Inspection {
    * const { prefixes, owners } = await client.inspection.usage({ prefix: "jobs/" });
    */
   async usage(options: UsageOptions = {}): Promise<UsageAnswer> {
-    this.calls.checkOptions("inspection.usage", options);
-    const { limit, prefix } = options;
+    const checked = this.calls.checkedOptions("inspection.usage", options);
+    const { limit, prefix } = checked;
     const request = { path: "/v1/usage", query: { limit, prefix } };
     const call = { shape: isUsageAnswer, send: jsonRequest(request), isLong: true } as const;
-    return (await this.calls.run({ ...call, retryPolicy: "read", probe: "/livez" }, options)).data;
+    return (await this.calls.run({ ...call, retryPolicy: "read", probe: "/livez" }, checked)).data;
   }
 
   /**
@@ -220,9 +207,10 @@ export class Inspection {
    * @example
    * const { budgets } = await client.inspection.budgets();
    */
-  budgets(options: BudgetsOptions = {}): Promise<BudgetsAnswer> {
-    const request = { path: "/v1/usage/budgets", query: { limit: { ...options }.limit } };
-    return this.read("inspection.budgets", isBudgetsAnswer, request, options);
+  async budgets(options: BudgetsOptions = {}): Promise<BudgetsAnswer> {
+    const checked = this.calls.checkedOptions("inspection.budgets", options);
+    const request = { path: "/v1/usage/budgets", query: { limit: checked.limit } };
+    return this.send(isBudgetsAnswer, request, checked);
   }
 
   private async read<Data>(
@@ -231,7 +219,14 @@ export class Inspection {
     request: ApiRequest,
     options: CallOptions,
   ): Promise<Data> {
-    this.calls.checkOptions(call, options);
+    return this.send(shape, request, this.calls.checkedOptions(call, options));
+  }
+
+  private async send<Data>(
+    shape: Shape<Data>,
+    request: ApiRequest,
+    options: CallOptions,
+  ): Promise<Data> {
     // These routes respond immediately and accept no timeout.
     const send = jsonRequest({ ...request, isUntimed: true });
     return (await this.calls.run({ retryPolicy: "read", shape, send }, options)).data;

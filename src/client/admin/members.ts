@@ -1,6 +1,5 @@
 /** The cluster membership API. */
 
-import { copyOptionsOf } from "../arguments/copies";
 import type { Calls } from "../calls/calls";
 import { traceCalls } from "../calls/tracing";
 import type { CallOptions } from "../http/call";
@@ -30,7 +29,6 @@ export class Members {
       ({ calls }) => [calls],
       "members.",
     );
-    copyOptionsOf(Members.prototype, { list: 0, get: 1, add: 2, promote: 1, move: 2, remove: 1 });
   }
 
   /** @internal */
@@ -43,9 +41,9 @@ export class Members {
    * for (const { id, state } of (await client.members.list()).members) console.log(id, state);
    */
   async list(options: CallOptions = {}): Promise<MembersAnswer> {
-    this.calls.checkOptions("members.list", options);
+    const checked = this.calls.checkedOptions("members.list", options);
     const send = jsonRequest({ path: PATH });
-    return (await this.calls.run({ retryPolicy: "read", shape: isMembersAnswer, send }, options))
+    return (await this.calls.run({ retryPolicy: "read", shape: isMembersAnswer, send }, checked))
       .data;
   }
 
@@ -56,9 +54,9 @@ export class Members {
    * const { state, healthy } = await client.members.get(2);
    */
   async get(id: number, options: CallOptions = {}): Promise<MemberAnswer> {
-    this.calls.checkOptions("members.get", options);
+    const checked = this.calls.checkedOptions("members.get", options);
     const send = jsonRequest({ path: `${PATH}/${id}` });
-    return (await this.calls.run({ retryPolicy: "read", shape: isMemberAnswer, send }, options))
+    return (await this.calls.run({ retryPolicy: "read", shape: isMemberAnswer, send }, checked))
       .data;
   }
 
@@ -74,11 +72,11 @@ export class Members {
     peerAddress: string,
     options: AddMemberOptions = {},
   ): Promise<MemberAnswer> {
-    this.calls.checkOptions("members.add", options);
-    const { learner, wait } = options;
+    const checked = this.calls.checkedOptions("members.add", options);
+    const { learner, wait } = checked;
     const json = { id, peer_address: peerAddress };
     const request = { method: "POST", path: PATH, query: { learner, wait }, json } as const;
-    return this.change(isMemberAnswer, request, options);
+    return this.change(isMemberAnswer, request, checked);
   }
 
   /**
@@ -88,9 +86,9 @@ export class Members {
    * await client.members.promote(4);
    */
   async promote(id: number, options: CallOptions = {}): Promise<MemberAnswer> {
-    this.calls.checkOptions("members.promote", options);
+    const checked = this.calls.checkedOptions("members.promote", options);
     const request = { method: "PUT", path: `${PATH}/${id}`, json: { learner: false } } as const;
-    return this.change(isMemberAnswer, request, options);
+    return this.change(isMemberAnswer, request, checked);
   }
 
   /**
@@ -100,9 +98,9 @@ export class Members {
    * await client.members.move(3, "10.0.0.7:9081");
    */
   async move(id: number, peerAddress: string, options: CallOptions = {}): Promise<MemberAnswer> {
-    this.calls.checkOptions("members.move", options);
+    const checked = this.calls.checkedOptions("members.move", options);
     const json = { peer_address: peerAddress };
-    return this.change(isMemberAnswer, { method: "PUT", path: `${PATH}/${id}`, json }, options);
+    return this.change(isMemberAnswer, { method: "PUT", path: `${PATH}/${id}`, json }, checked);
   }
 
   /**
@@ -115,10 +113,10 @@ export class Members {
     id: number,
     options: CallOptions & { readonly force?: boolean | undefined } = {},
   ): Promise<RemovedAnswer> {
-    this.calls.checkOptions("members.remove", options);
-    const { force } = options;
+    const checked = this.calls.checkedOptions("members.remove", options);
+    const { force } = checked;
     const request = { method: "DELETE", path: `${PATH}/${id}`, query: { force } } as const;
-    return this.change(isRemovedAnswer, request, options);
+    return this.change(isRemovedAnswer, request, checked);
   }
 
   /** Membership changes are not idempotent, so they are not retried after an unknown outcome. */

@@ -6,7 +6,6 @@
  * `keepRegistered` grants another one and sets the last value again. `end` revokes the lease.
  */
 
-import { copyOptionsOf } from "../arguments/copies";
 import type { Calls } from "../calls/calls";
 import { retryUntilAborted } from "../calls/retry-loop";
 import type { Sessions } from "../calls/sessions";
@@ -49,10 +48,6 @@ export class Registration {
   private refused = new AbortController();
   private lost: AbortSignal;
 
-  static {
-    copyOptionsOf(Registration.prototype, { begin: 1, set: 1, end: 0 });
-  }
-
   /** @internal */
   constructor(private readonly parts: RegistrationOptions) {
     this.lost = anySignal(parts.calls.runtime, this.refused.signal, this.ended.signal);
@@ -94,8 +89,8 @@ export class Registration {
     value: NewValue | (Value & Storable<Value>),
     options: CallOptions = {},
   ): Promise<void> {
-    this.parts.calls.checkOptions("registration.set", options);
-    await this.put(options, this.encodeOperation(value));
+    const checked = this.parts.calls.checkedOptions("registration.set", options);
+    await this.put(checked, this.encodeOperation(value));
   }
 
   /**
@@ -107,12 +102,12 @@ export class Registration {
    * await registration.end(); // Deletes the key.
    */
   async end(options: CallOptions = {}): Promise<void> {
-    this.parts.calls.checkOptions("registration.end", options);
+    const checked = this.parts.calls.checkedOptions("registration.end", options);
     const facts = { detail: "the registration was closed", outcome: null, retryable: false };
     this.ended.abort(clientError("aborted", contextWithoutAttempt(""), facts));
     await this.lastWrite;
     if (this.refused.signal.aborted) await this.lease?.abandon();
-    else await this.lease?.end(options);
+    else await this.lease?.end(checked);
   }
 
   /** Calls `end`, for `await using`. */

@@ -147,7 +147,13 @@ function world() {
 }
 
 /** Makes one call, and returns its requests and its error. */
-async function observe(withInstance, method: string, samples, changesArguments: boolean) {
+async function observe(
+  withInstance,
+  method: string,
+  samples,
+  changesArguments: boolean,
+  wrapOptions = (options) => options,
+) {
   const { client, network, sent } = world();
   await network.settle(client.txn({ then: ["k", "n/k"].map((set) => ({ set, value: 1 })) }));
   await network.settle(client.queue("mail").add(1, { id: "job" }));
@@ -155,7 +161,9 @@ async function observe(withInstance, method: string, samples, changesArguments: 
   const use = async (instance) => {
     // The calls on keys have to wait for this one.
     if (instance.deletePrefix) void client.set(instance === client ? "k" : "n/k", 2);
-    const returned = instance[method](...samples.map(([name, one]) => loan.lend(one, name)));
+    const lend = ([name, one]) =>
+      name === "options" ? wrapOptions(loan.lend(one, name)) : loan.lend(one, name);
+    const returned = instance[method](...samples.map(lend));
     if (changesArguments) loan.change();
     if (returned?.next === undefined) return void (await returned);
     await Promise.race([returned.next(), network.passes(1000)]);
@@ -192,6 +200,7 @@ describe.each(Object.entries(CLASSES))("%s", (title, [file, withInstance]) => {
     // An invalid sample would end the call before it waits.
     expect(unchanged.error ?? "").not.toMatch(/has no (option|field)|must be|is not a function/);
     expect(await observe(withInstance, name, samples, true)).toEqual(unchanged);
+    expect(await observe(withInstance, name, samples, true, Object.create)).toEqual(unchanged);
   });
 });
 
@@ -199,7 +208,7 @@ test("every class that checks options is tested", async () => {
   const untested = [];
   for (const file of new Bun.Glob("**/*.ts").scanSync(`${import.meta.dir}/../../../src/client`)) {
     const text = await Bun.file(`${import.meta.dir}/../../../src/client/${file}`).text();
-    if (!/\.checkOptions\(|copyOptionsOf\(/.test(text)) continue;
+    if (!/\.checkedOptions\(/.test(text)) continue;
     for (const [, name] of text.matchAll(/^export class (\w+)/gm)) {
       if (!(name in CLASSES)) untested.push(name);
     }

@@ -1,6 +1,7 @@
 /** Unknown options and malformed arguments are rejected before anything is sent. */
 import { describe, expect, test } from "bun:test";
 import { createClient } from "../../../src/client";
+import { checkedOptions } from "../../../src/client/arguments/option-checks";
 import { FakeNetwork } from "../fake-network";
 import { A, createClientFor } from "../three-endpoints";
 
@@ -99,6 +100,7 @@ describe("options", () => {
     ["rateLimit", { limit: 5, windowMs: Infinity }, "windowMs must be a positive number"],
     ["rateLimit", { limit: 5, ttlMs: 5 }, 'did you mean "windowMs"?'],
     ["rateLimit", { limit: 5, windowMs: 5, by: 2 }, 'rateLimit has no option "by"'],
+    ["touch", undefined, "touch(key, { ttlMs })"],
     ["touch", {}, "ttlMs must be a positive number"],
     ["transact", { maxAttempts: 0 }, "maxAttempts must be 1 or more"],
     ["set", { lease: { id: "1" } }, "lease must be the id of a lease"],
@@ -139,6 +141,17 @@ describe("options", () => {
     const found = await client.get("k", { ...shared, ifRevision: 1, idempotencyKey: "a" });
     expect(found.value).toBe(1);
     expect(await client.delete("k", { ...shared, lease: "1" })).toMatchObject({ deleted: true });
+  });
+
+  test("the copy keeps every option that the reference shows", async () => {
+    const page = Bun.file(`${import.meta.dir}/../../../docs/reference/client-reference.md`);
+    // The objects of `accounts` are data, not options.
+    const rows = [...(await page.text()).matchAll(/^\| `(?!accounts)([\w.]+)\(.*\{ (.+) \}\)`/gm)];
+    expect(rows.length).toBeGreaterThan(30);
+    for (const [, call, list] of rows) {
+      const given = Object.fromEntries(list.match(/\w+/g).map((name) => [name, undefined]));
+      expect([call, checkedOptions(call, given)]).toStrictEqual([call, given]);
+    }
   });
 
   test("createClient throws a TypeError", () => {
