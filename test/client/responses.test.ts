@@ -14,7 +14,7 @@ function respondingWith(body) {
 }
 
 const entry = { index: 1, term: 1, command: "SET a", key: "a", value: 1 };
-const logOf = (item) => ({ items: [item], next_from: 2, commit_index: 1 });
+const logOf = (item) => ({ items: [item], next_from: 2, commit_index: 1, first_index: 1 });
 
 test("accepts the log of the first release, which has no took_effect and no reason", async () => {
   const { items } = await respondingWith(logOf(entry)).log();

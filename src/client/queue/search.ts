@@ -11,8 +11,7 @@
  * `lookUp` tries the first two, and `find` the others. At worst it reads every state key, so its
  * result is always exact. One search can look for many jobs; see `shared-search.ts`.
  *
- * There is no index by ID, because every job would pay for it, and workers of earlier releases
- * would not update it.
+ * There is no index by ID, because every job would pay for it.
  */
 
 import type { RevisionReader } from "../keys/revision-reader";

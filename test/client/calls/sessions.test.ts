@@ -61,15 +61,6 @@ describe("opening a session", () => {
     expect([opened(), lastKey()]).toEqual([2, expect.stringMatching(SESSION_KEY)]);
   });
 
-  test("fails harmlessly while a member runs an earlier release", async () => {
-    const { lastKey, projection, write } = start(
-      { writesBeforeOpening: 1 },
-      { nodes: 3, isOld: true },
-    );
-    await write(3);
-    expect([lastKey(), projection.sessionCount]).toEqual(["key-3", 0]);
-  });
-
   test("is repeated when the concurrent writes exceed the slots", async () => {
     const { client, network, projection } = await startSession({ slotsMax: 2 });
     const burst = async () => {

@@ -7,7 +7,7 @@ import { formatAnnouncement, parseAnnouncement } from "../../../src/model/announ
 import { LEVEL_MAX } from "../../../src/model/levels";
 import { testApi } from "../../api/rest/test-api";
 import { shareAllStreams } from "../../support/client-tuning";
-import { type Intercept, refusal, startStage, unannounced } from "../queue/queue-stage";
+import { atLevel5, type Intercept, refusal, startStage, unannounced } from "../queue/queue-stage";
 
 const header = (level: number, txnOperationsMax = 128) =>
   formatAnnouncement(level, { txnOperationsMax, requestBytesMax: 4096 });
@@ -39,25 +39,16 @@ describe("the announcement", () => {
 });
 
 describe("a feature", () => {
-  test("is available as soon as the level rises, even after a refusal", () => {
+  test("that needs level 6 follows the announcement, and otherwise a refusal", () => {
     const { support } = setUp();
-    const missing = () => [support.sessions.isMissing, support.orderedWrites.isMissing];
-    support.orderedWrites.record("refused");
-    support.recordHeader(header(4));
-    expect(missing()).toEqual([true, true]);
-    support.recordHeader(header(5));
-    expect(missing()).toEqual([false, true]);
-    support.recordHeader(header(6));
-    expect(missing()).toEqual([false, false]);
-  });
-
-  test("stays refused while old and new nodes alternate", () => {
-    const { support } = setUp();
-    support.recordHeader(header(6));
-    support.sessions.record("refused");
-    support.recordHeader(null);
-    support.recordHeader(header(6));
-    expect(support.sessions.isMissing).toBe(true);
+    const atOldLevel = () =>
+      [header(5), header(6), null].map((text) => {
+        support.recordHeader(text);
+        return support.isAtOldLevel;
+      });
+    expect(atOldLevel()).toEqual([true, false, false]);
+    support.hasRefusedLevel = true;
+    expect(atOldLevel()).toEqual([true, false, true]);
   });
 
   test("is kept if the health check is slower than the timeout", async () => {
@@ -110,11 +101,24 @@ test.each([true, false])("low limits cost refusals only unannounced (header: %p)
   until(() => done === 20);
   settle(worker.close());
   const sent = (text: string) => requests.some((body) => body.includes(text));
-  expect([refusals > 0, sent('"else":[{"move"')]).toEqual([!hasHeader, !hasHeader]);
+  expect(refusals > 0).toBe(!hasHeader);
   expect(sent('"lookup"')).toBe(true);
 });
 
-test("calls succeed behind a proxy that alternates between an old and a new node", () => {
+test.each([true, false])("a worker runs all jobs at level 5 (header: %p)", (hasHeader) => {
+  using stage = startStage();
+  const intercept: Intercept = (body, send, url) =>
+    hasHeader ? atLevel5(body, send, url) : unannounced(body, () => atLevel5(body, send, url), url);
+  const done: number[] = [];
+  stage.add(20);
+  const { queue } = stage.spawn({ intercept, onEvent: () => {} });
+  stage.settle(queue.work(({ value }) => void done.push(value), { concurrency: 4 }));
+  stage.until(() => done.length === 20);
+  expect(new Set(done).size).toBe(20);
+  expect(stage.requests.some((body) => body.includes('"move"'))).toBe(!hasHeader);
+});
+
+test("calls succeed behind a proxy that refuses some batches", () => {
   using stage = startStage();
   let requests = 0;
   let refusals = 0;

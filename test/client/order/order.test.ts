@@ -222,18 +222,13 @@ describe("calls on a hot key", () => {
     expect(await read("a")).toBe(2);
   });
 
-  const withoutAfter = {
-    "a node of an earlier release": (text: string) => text.replaceAll('"after":', '"after: ":'),
-    "a proxy without batches": () => null,
-  };
-  test.each(Object.entries(withoutAfter))("take a request each on %s", async (_, rewrite) => {
+  test("take a request each behind a proxy without batches", async () => {
     const { all, increments, network, requests } = setUp({ endpoints: [A] });
-    network.script(A, async (request) => {
-      if (!request.url.includes("/batch")) return network.backend.api.handle(request);
-      const body = rewrite(await request.text());
-      if (body === null) return fakeResponse(404, problem(404, "not_found", { outcome: null }));
-      return network.backend.api.handle(new Request(request.url, { method: "POST", body }));
-    });
+    network.script(A, async (request) =>
+      request.url.includes("/batch")
+        ? fakeResponse(404, problem(404, "not_found", { outcome: null }))
+        : network.backend.api.handle(request),
+    );
     expect(await all(increments(5))).toEqual(upTo(5));
     expect(requests()).toBeLessThanOrEqual(6);
     network.script(A, "up");
@@ -245,7 +240,13 @@ describe("calls on a hot key", () => {
   });
 
   test("take a request each while the cluster's level is too low", async () => {
-    const { all, increments, network, requests } = setUp();
+    const { all, increments, network, requests } = setUp({ endpoints: [A] });
+    // Behind this proxy, only the refusal shows the level.
+    network.script(A, async (request) => {
+      const response = await network.backend.api.handle(request);
+      response.headers.delete("x-balsa-supports");
+      return response;
+    });
     network.backend.node.on("txn", ({ command }, proceed) =>
       command.after === undefined ? proceed() : Promise.reject(notEnabled("not yet")),
     );

@@ -1,6 +1,6 @@
 /** What a queue's workers request from the cluster. */
 import { expect, test } from "bun:test";
-import { atLevel5, startStage, unannounced } from "./queue-stage";
+import { atLevel5, startStage } from "./queue-stage";
 
 test("an idle worker sends nothing but renewals, even while a delayed job waits", () => {
   using stage = startStage();
@@ -79,7 +79,7 @@ test("a worker starts to use move when the level rises", () => {
   const { add, cluster, requests, settle, spawn } = stage;
   let isRaised = false;
   const { host, queue } = spawn({
-    intercept: (...sent) => (isRaised ? unannounced : atLevel5)(...sent),
+    intercept: (...sent) => (isRaised ? null : atLevel5(...sent)),
   });
   const claimsByMove = () => requests.filter((body) => body.includes('"lookup"')).length;
   add(20);

@@ -29,16 +29,19 @@ export function refusal(code: string, status: number): Promise<Response> {
   return Promise.resolve(Response.json(problem, { status }));
 }
 
-/** Responds as a node of 0.4.0 does, which announces nothing. */
+/** Responds as a proxy does that removes the announcement. */
 export const unannounced: Intercept = async (_, send) => {
   const response = await send();
   response.headers.delete("x-balsa-supports");
   return response;
 };
 
-/** Responds as such a node does at level 5. */
-export const atLevel5: Intercept = (body, ...rest) =>
-  body.includes('"move"') ? refusal("not_enabled", 503) : unannounced(body, ...rest);
+/** Responds as a restored cluster of 0.13.0 does, which can stay at level 5. */
+export const atLevel5: Intercept = async (body, send) => {
+  const response = await (body.includes('"move"') ? refusal("not_enabled", 503) : send());
+  response.headers.set("x-balsa-supports", "level=5, max-txn-ops=128, max-request-bytes=4194304");
+  return response;
+};
 
 export function startStage(requestLimits?: RequestLimits, limits: Partial<NodeLimits> = {}) {
   const timing = { electionTimeoutMs: 1500, heartbeatIntervalMs: 500 };

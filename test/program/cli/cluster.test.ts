@@ -8,7 +8,7 @@ import { TestCli } from "./command-line";
 /** Reports a fixed status, so that the table has every kind of cell and does not change. */
 function cliWithStatus(leader = {}) {
   const cli = new TestCli();
-  const common = { voter: true, snapshotIndex: null, installing: null };
+  const common = { voter: true, version: null, snapshotIndex: null, installing: null };
   const own = { id: 1, apiAddress: "127.0.0.1:8081", peerAddress: "127.0.0.1:9081", healthy: true };
   const other = { id: 2, apiAddress: null, peerAddress: "127.0.0.1:9082", healthy: false };
   const known = { role: "Follower", term: 3, commitIndex: 9, appliedIndex: 8, lastLogIndex: 10 };
@@ -73,7 +73,7 @@ describe("status", () => {
   test("lists the nodes that still need an upgrade, and mentions rollback", async () => {
     const cli = new TestCli({ nodes: 3, isOld: true });
     expect((await cli.run(["status"])).out).toEndWith(
-      "begin once these nodes are upgraded: 2.\nUntil then you can go back to the older version.\n",
+      "once these nodes are upgraded: 2.\nUntil then you can go back to the older version.\n",
     );
     expect((await cli.json(["status"])).out).toMatchObject({
       level: 0,

@@ -77,37 +77,6 @@ test.each([undefined, 100])("keys cannot control the output, with %p columns", a
   expect(out.split("\n")).toHaveLength(columns === undefined ? 3 : 4);
 });
 
-test("a node of an earlier release lists its entries, and cannot filter them", async () => {
-  const cli = new TestCli();
-  const items = [{ index: 1, term: 1, command: "TXN", key: null, value: null }];
-  const page = () => fakeResponse(200, { items, next_from: 2, commit_index: 1 });
-  const endpoint = "http://old:1";
-  cli.network.script(endpoint, page, page, page, page);
-  expect(await cli.run(["log", "--wide", "--endpoints", endpoint])).toMatchObject({
-    out: "INDEX  TERM  COMMAND               VALUE\n    1     1  TXN (effect unknown)\n",
-    err: expect.stringContaining("earlier release"),
-  });
-  expect(await cli.run(["log", "a", "--endpoints", endpoint])).toMatchObject({
-    code: 2,
-    err: expect.stringContaining("cannot filter"),
-  });
-});
-
-test("a search uses an upgraded endpoint if the first one runs an earlier release", async () => {
-  const cli = new TestCli();
-  const items = [{ index: 1, term: 1, command: "DELETE a", key: "a", value: null }];
-  const body = { items, next_from: 2, commit_index: 1 };
-  const old = () => fakeResponse(200, body);
-  const upgraded = () => fakeResponse(200, { ...body, next_from: 0, first_index: 1 });
-  cli.network.script("http://old:1", old, old);
-  cli.network.script("http://new:1", upgraded, upgraded);
-  const endpoints = "http://old:1,http://down:1,http://new:1";
-  expect(await cli.run(["log", "a", "--endpoints", endpoints])).toMatchObject({
-    code: 0,
-    out: expect.stringContaining("DELETE a"),
-  });
-});
-
 test("contradictory options are refused", async () => {
   const cli = new TestCli();
   expect((await cli.run(["log", "a", "--prefix", "b"])).code).toBe(2);

@@ -19,13 +19,12 @@ export interface Load extends PlottedLoad {
   readonly inFlight: number;
   /** Failed requests since the nodes started. */
   readonly failed: number;
-  /** Open watches on all nodes; null if a node does not report them. */
-  readonly watches: number | null;
+  /** Open watches on all nodes. */
+  readonly watches: number;
 }
 
 /** Adds up the rates, and takes the highest latencies. */
 export function aggregateLoad(frames: readonly LiveAnswer[]): Load {
-  const watches = frames.map((live) => live.watches ?? null);
   return {
     writesPerSecond: sumKnown(frames.map(({ writes }) => writes.per_second)),
     readsPerSecond: sumKnown(frames.map(({ reads }) => reads.per_second)),
@@ -39,7 +38,7 @@ export function aggregateLoad(frames: readonly LiveAnswer[]): Load {
       0,
     ),
     failed: frames.reduce((sum, { reads, writes }) => sum + writes.failed + reads.failed, 0),
-    watches: watches.includes(null) ? null : sumKnown(watches),
+    watches: frames.reduce((sum, { watches }) => sum + watches, 0),
   };
 }
 
@@ -74,11 +73,11 @@ export function withLoad(columns: LoadColumns, atMs: number, load: Load): LoadCo
   };
 }
 
-/** Formats the counts of keys, leases and watches, and omits those that older nodes lack. */
+/** Formats the counts of keys, leases and watches, and omits those that are not known yet. */
 export function formatTotals(store: LiveAnswer["store"] | null, watches: number | null): string {
   const parts = [
     store !== null && formatCountOf(store.keys, "key"),
-    store?.leases !== undefined && formatCountOf(store.leases, "lease"),
+    store !== null && formatCountOf(store.leases, "lease"),
     watches !== null && formatCountOf(watches, "watch", "watches"),
   ];
   return parts.filter(Boolean).join(", ");

@@ -20,7 +20,7 @@ export function findTtlError(edit: TtlEdit): string | null {
   return ttlMs > 0 ? null : "The TTL must be above 0.";
 }
 
-/** Sends `keepTtl` only for a key that has a TTL, because older nodes reject the option. */
+/** Returns the TTL options of the write that saves an edit. */
 export function toTtlOptions(edit: TtlEdit, hasTtl: boolean) {
   if (edit.isRemoved) return {};
   if (!isTtlChanged(edit)) return { keepTtl: hasTtl };

@@ -37,8 +37,8 @@ test("keeps the newest load samples, with times and values aligned", () => {
   expect([columns.times[0], columns.times.at(-1)]).toEqual([3, SAMPLES_MAX + 2]);
 });
 
-test("omits the totals that an older node does not report", () => {
-  const [older, newer] = [liveOf(1), liveOf(2, { watches: 3 })];
-  expect(aggregateLoad([newer, newer]).watches).toBe(6);
-  expect(formatTotals(older.store, aggregateLoad([older, newer]).watches)).toBe("2 keys");
+test("the totals add up the watches of all nodes", () => {
+  const live = liveOf(1, { store: { keys: 2, leases: 1, revision: 9 }, watches: 3 });
+  const { watches } = aggregateLoad([live, live]);
+  expect(formatTotals(live.store, watches)).toBe("2 keys, 1 lease, 6 watches");
 });
