@@ -4,7 +4,6 @@ import {
   compacted,
   forbidden,
   invalidRequest,
-  outOfSpace,
   overloaded,
   type RequestError,
   refused,
@@ -92,7 +91,10 @@ function errorForReason(reason: TxnRefusal): RequestError {
         retryable: true,
       });
     case "noSpaceAlarm":
-      return outOfSpace(`an operator has raised the NOSPACE alarm; ${DISARM}`);
+      // Clients match "NOSPACE alarm" as long as they support 0.13.0, which sends no `alarm`.
+      return refused("out_of_space", `an operator has raised the NOSPACE alarm; ${DISARM}`, {
+        alarm: "NOSPACE",
+      });
     case "corruptAlarm":
       return refused("corrupt_alarm", `an operator has raised the CORRUPT alarm; ${DISARM}`);
     case "tooManyAlarms":

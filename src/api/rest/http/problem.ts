@@ -68,6 +68,8 @@ export function toProblem(error: RequestError, method: string, challenge = BEARE
     compacted_revision: facts.compactedRevision,
     holder: facts.holder && displayKey(facts.holder),
     token: facts.token,
+    key: facts.key,
+    alarm: facts.alarm,
     limit: facts.limit,
     actual: facts.actual,
   };
@@ -141,11 +143,11 @@ export function unwrapRequestError(error: unknown): RequestError | null {
 }
 
 /**
- * Do not reword the detail. Released clients match it to detect a proxy that has changed the key
- * (`url-safety.ts` and `revision-reader.ts` in `client/keys`).
+ * A client compares the key with its own, to detect a proxy that has changed it. It reads the key
+ * from the detail as long as it supports 0.13.0, which sends no `key`, so do not reword that.
  */
 export const keyNotFound = (key: string): RequestError =>
-  refused("key_not_found", `there is no key ${JSON.stringify(key)}`);
+  refused("key_not_found", `there is no key ${JSON.stringify(key)}`, { key });
 
 export const pathNotFound = (path: string): RequestError =>
   refused("not_found", `there is nothing at ${path}; GET /openapi lists all routes`, {

@@ -274,3 +274,9 @@ describe("response headers", () => {
     expect(first.headers.get("x-balsa-term")).toBeNull();
   });
 });
+
+test("out_of_space names the alarm only if that is its cause", () => {
+  const errors = [rejectionError({ kind: "refused", reason: "noSpaceAlarm" }), outOfSpace("full")];
+  const alarms = errors.map((error) => JSON.parse(toProblem(error, "PUT").body).alarm);
+  expect(alarms).toEqual(["NOSPACE", undefined]);
+});

@@ -60,6 +60,7 @@ describe("a get", () => {
         code: "key_not_found",
         retryable: false,
         outcome: null,
+        key: 'a"b',
       });
     }
   });
