@@ -118,6 +118,30 @@ test.each(["leaseNotFound", "notAnInteger", "integerOverflow", "noSpaceAlarm", "
   },
 );
 
+test.each(["leaseNotFound", "notAnInteger", "integerOverflow", "noSpaceAlarm", "corruptAlarm"])(
+  "the cached refusal %s decides the earlier attempts of a call",
+  async (reason) => {
+    const { client, network } = world();
+    const { code, facts } = rejectionError({ kind: "refused", reason });
+    network.script(A, "request lost", refusal(409, code, facts));
+    const error = await network.settle(client.set("k", 1).catch((thrown) => thrown));
+    expect(error).toMatchObject({ code, facts: { outcome: "not_applied" } });
+  },
+);
+
+test("a job's repeat stays unknown if a later call with its ID has succeeded", async () => {
+  const after = (_, callback) => {
+    queueMicrotask(callback);
+    return () => {};
+  };
+  const repeats = new Repeats({ nowMs: () => 0, after });
+  const request = Promise.withResolvers();
+  const first = repeats.withJobs(["q/jobs/ann"], {}, () => request.promise);
+  await repeats.withJobs(["q/jobs/ann"], {}, async () => {});
+  request.reject(unsentError("timeout", "it timed out"));
+  expect(await first.catch(({ facts }) => facts.outcome)).toBe("unknown");
+});
+
 test.each([
   [413, "too_large"],
   [400, "invalid_request"],

@@ -26,3 +26,12 @@ test("not_enabled does not hide an attempt that may have been applied", () => {
     "unknown",
   ]);
 });
+
+test("without an idempotency key, a refusal does not hide an earlier attempt", () => {
+  // The first attempt to revoke a lease may be why the second finds none.
+  const attempts = [
+    ["no_answer", "unknown"],
+    ["lease_not_found", "not_applied"],
+  ];
+  expect(finalErrorOf(...attempts)).toEqual(["outcome_unknown", "unknown"]);
+});
