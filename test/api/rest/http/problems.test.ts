@@ -1,6 +1,8 @@
 /** The complete problem body for every status and error code of the API. */
 import { describe, expect, test } from "bun:test";
 import { join } from "node:path";
+import { toProblem } from "../../../../src/api/rest/http/problem";
+import { rejectionError } from "../../../../src/api/service/rejections";
 import {
   noLeader,
   outcomeUnknown,
