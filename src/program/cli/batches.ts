@@ -1,10 +1,23 @@
 /** Divides many writes into transactions. */
 import type { Txn } from "../../client/index";
 import { TXN_BYTES_MAX } from "../../model/limits";
+import { createCollector } from "../../platform/memory";
 import type { Context } from "./context";
 
 /** Leaves space for the keys, and for JSON escapes within the limit of a request body. */
 export const BATCH_BYTES_MAX = TXN_BYTES_MAX / 2;
+
+/** Roughly the garbage that parsing or planning one job leaves. */
+export const JOB_GARBAGE_BYTES = 4096;
+
+/** Yields the keys of jobs, and collects the garbage that parsing them leaves. */
+export function* collectingGarbage<Item>(items: Iterable<Item>): Generator<Item> {
+  const collect = createCollector();
+  for (const item of items) {
+    collect(JOB_GARBAGE_BYTES);
+    yield item;
+  }
+}
 
 /** Yields groups of at most `countMax` items that each fit into one transaction. */
 export function* inTransactions<Item>(

@@ -1,12 +1,13 @@
 /** Checks the whole input of an import, and finds the jobs in it. */
 import { setImmediate } from "node:timers/promises";
 import { isClientError } from "../../../client/index";
+import { findStates, mayBeState, restoreStates } from "../../../client/queue/restore";
 import { TXN_BYTES_MAX, VALUE_BYTES_MAX } from "../../../model/limits";
 import { createLoadingCheck } from "../../../platform/memory";
+import { collectingGarbage } from "../batches";
 import type { Context } from "../context";
 import { UsageError } from "../exit-codes";
 import { formatKeyCount } from "../format";
-import { findStates, mayBeState, restoreStates } from "../jobs";
 import { createProgress } from "../progress";
 import { RecordFile } from "./record-file";
 import { type ImportRecord, identityOf } from "./records";
@@ -90,7 +91,7 @@ function findJobs(
   nowMs: number,
 ): Omit<CheckedInput, "records"> {
   const indexOf = (key: string) => indexOfKey.get(identityOf(Buffer.from(key))) ?? -1;
-  const states = findStates(candidates, (key) => indexOf(key) >= 0);
+  const states = findStates(collectingGarbage(candidates), (key) => indexOf(key) >= 0);
   const queues = new Map<string, ImportJob[]>();
   const isOfJob = new Uint8Array(indexOfKey.size);
   for (const { released, state } of restoreStates(states, nowMs)) {

@@ -1,9 +1,14 @@
 /** Plans the writes of a queue's jobs, against the keys that the cluster has for that queue. */
 import type { Txn } from "../../../client/index";
-import { parseStateKey } from "../../../client/queue/store";
-import { inTransactions } from "../batches";
+import {
+  BATCH_JOBS_MAX,
+  findStates,
+  parseStateKey,
+  restoreJob,
+  type StoredJobs,
+} from "../../../client/queue/restore";
+import { collectingGarbage, inTransactions } from "../batches";
 import type { Context } from "../context";
-import { BATCH_JOBS_MAX, findStates, type JobStates } from "../jobs";
 import type { ImportJob } from "./check";
 import {
   createMarker,
@@ -18,11 +23,8 @@ import type { RecordFile } from "./record-file";
 /** The conditions in the write of a job. Each has a key about as long as that of its state. */
 const CONDITIONS_MAX = 4;
 
-/** What the cluster has of the input's jobs. */
-export interface StoredQueue {
-  /** The revisions of their values and states, and of all markers. */
-  readonly modRevisions: ReadonlyMap<string, number>;
-  readonly states: JobStates<{ readonly key: string }>;
+/** What the cluster has of the input's jobs. `modRevisions` includes all markers. */
+export interface StoredQueue extends StoredJobs {
   /** The markers in which an interrupted import has listed any of them. */
   readonly markers: readonly StoredMarker[];
 }
@@ -78,7 +80,7 @@ export async function readQueue(
     const hasOtherJobs = jobDigests.length < listed.length;
     if (jobDigests.length > 0) markers.push({ key, jobDigests, hasOtherJobs });
   }
-  return { modRevisions, states: findStates(stateItems, isValueKey), markers };
+  return { modRevisions, states: findStates(collectingGarbage(stateItems), isValueKey), markers };
 }
 
 /** The batches depend only on the input, so every import of it uses the same markers. */
@@ -111,22 +113,14 @@ function planJob(
   records: RecordFile,
   job: ImportJob,
   marker: Marker,
-  { modRevisions, states }: StoredQueue,
+  stored: StoredQueue,
 ): Txn | null {
   const { released, valueKey } = job;
   const stateKey = released?.key ?? job.stateKey;
-  const storedKey = states.get(valueKey)?.key ?? stateKey;
-  const replaced = storedKey === stateKey ? [] : [storedKey];
-  // A state without a value belongs to no job, so it can be replaced.
-  if (replaced.length > 0 && modRevisions.has(valueKey)) return null;
+  const operations = [
+    records.read(job.valueIndex).operation,
+    released ? { set: stateKey, value: released.value } : records.read(job.stateIndex).operation,
+  ] as const;
   // The marker changes if the last request of an interrupted import arrives late.
-  const guarded = [valueKey, stateKey, ...replaced, marker.key];
-  return {
-    if: guarded.map((key) => ({ key, mod_revision: modRevisions.get(key) ?? 0 })),
-    then: [
-      records.read(job.valueIndex).operation,
-      released ? { set: stateKey, value: released.value } : records.read(job.stateIndex).operation,
-      ...replaced.map((key) => ({ delete: key })),
-    ],
-  };
+  return restoreJob({ valueKey, stateKey, operations }, stored, marker.key);
 }

@@ -1,13 +1,14 @@
 /** Decides what a rollback does with the jobs of queues, whose keys it writes together. */
-import { mayBeInQueue } from "../../../client/queue/store";
-import { createCollector } from "../../../platform/memory";
+
 import {
   findStates,
-  JOB_GARBAGE_BYTES,
+  mayBeInQueue,
   mayBeState,
   type RestoredState,
   restoreStates,
-} from "../jobs";
+} from "../../../client/queue/restore";
+import { createCollector } from "../../../platform/memory";
+import { collectingGarbage, JOB_GARBAGE_BYTES } from "../batches";
 import {
   type Difference,
   isEquivalent,
@@ -119,9 +120,9 @@ export class JobPlanner {
   *#findJobs(nowMs: number): Generator<Job> {
     const oldOf = (key: string) => this.#get(key).old;
     const hasKey = (key: string) => this.#keys.has(key);
-    const oldStates = findStates(this.#states.to, (key) => oldOf(key) !== null);
-    const fromStates = findStates(this.#states.from, hasKey);
-    const currentStates = findStates(this.#states.current, hasKey);
+    const oldStates = findStates(collectingGarbage(this.#states.to), (key) => oldOf(key) !== null);
+    const fromStates = findStates(collectingGarbage(this.#states.from), hasKey);
+    const currentStates = findStates(collectingGarbage(this.#states.current), hasKey);
 
     const toJob = (valueKey: string, restored?: RestoredState<StateItem>): Job => {
       // A later entry for the same key replaces an earlier one.

@@ -1,0 +1,180 @@
+/**
+ * Finds the jobs of queues among the keys that `import` and `rollback` write, and restores them.
+ *
+ * A job consists of a value and a state key (`store.ts`). A worker drops a state that has no
+ * value, and runs a job twice if it has two states. So both commands write the keys of a job in one
+ * transaction, and only if the job has not changed since they read it.
+ */
+import { TXN_OPERATIONS_MAX } from "../../model/limits";
+import { FOLDER } from "../keys/queue-keys";
+import type { Operation, Txn } from "../keys/txn";
+import {
+  formatPosition,
+  isStateValue,
+  queueKey,
+  STATE_FOLDERS,
+  type StateFolder,
+  splitState,
+  stateOf,
+  TIME_DIGITS,
+} from "./store";
+
+/** A job takes up to four operations: a nested transaction, its value, and two state keys. */
+export const BATCH_JOBS_MAX = TXN_OPERATIONS_MAX / 4;
+
+/** A key that has the form of a state key, in parts. */
+interface StateKey {
+  readonly queue: string;
+  readonly folder: StateFolder;
+  readonly id: string;
+  /** The position of a ready or delayed job, and otherwise null. */
+  readonly position: string | null;
+  /** The key of the job's value. */
+  readonly valueKey: string;
+}
+
+/** Whether `key` can belong to a queue of any name. */
+export const mayBeInQueue = (key: string): boolean => key.search(FOLDER) > 0;
+
+/**
+ * Parses a state key of a queue whose name is unknown. There can be several results, because names
+ * and IDs may contain slashes: `a/dead/b/dead/c` is in the queue `a`, or in `a/dead/b`.
+ */
+export function parseStateKey(key: string): StateKey[] {
+  return [...key.matchAll(FOLDER)].flatMap(({ index, 1: name }) => {
+    const folder = STATE_FOLDERS.find((known) => known === name);
+    if (folder === undefined || index === 0) return [];
+    const queue = key.slice(0, index);
+    const [part = "", id] = splitState(folder, key.slice(queueKey(queue, folder, "").length)) ?? [];
+    if (id === undefined) return [];
+    const position = folder === "ready" || folder === "delayed" ? part : null;
+    return { queue, folder, id, position, valueKey: queueKey(queue, "jobs", id) };
+  });
+}
+
+/** Returns the state that makes a claimed job ready at `atMs`. The attempt does not count. */
+function releasedState({ id, queue }: StateKey, claim: unknown, atMs: number) {
+  const { attempts, suspect } = Object(claim);
+  const position = formatPosition(atMs, 0);
+  const key = queueKey(queue, "ready", `${position}/${id}`);
+  return { key, position, value: stateOf(Math.max(0, attempts - 1), suspect === true) };
+}
+
+/** Like `isStateValue`, but refuses a claim with fields that `releasedState` would lose. */
+const isRestorableState = (folder: StateFolder, value: unknown): boolean =>
+  isStateValue(folder, value) &&
+  (folder !== "active" || Object.keys(Object(value)).every((name) => name in stateOf(0, true)));
+
+/** `key` is null if it is binary, and `value` is absent if it was not read. */
+interface KeyItem {
+  readonly key: string | null;
+  readonly value?: unknown;
+}
+
+export interface JobState<Item> extends StateKey {
+  readonly key: string;
+  readonly item: Item;
+  /** Further states of the job, as an earlier job with its ID can leave. They are not restored. */
+  readonly leftovers: readonly Item[];
+}
+
+/** The states of jobs, by the key of their value. */
+export type JobStates<Item> = ReadonlyMap<string, JobState<Item>>;
+
+/** Returns the ways in which an item can be the state of a job. */
+function asStates<Item extends KeyItem>(item: Item): JobState<Item>[] {
+  const { key, value } = item;
+  if (key === null || !mayBeInQueue(key)) return [];
+  return parseStateKey(key)
+    .filter(({ folder }) => value === undefined || isRestorableState(folder, value))
+    .map((state) => ({ ...state, key, item, leftovers: [] }));
+}
+
+export const mayBeState = (item: KeyItem): boolean => asStates(item).length > 0;
+
+/** Returns the items that have the form of a state, and whose job has a value. */
+export function findStates<Item extends KeyItem>(
+  items: Iterable<Item>,
+  hasKey: (key: string) => boolean,
+): JobStates<Item> {
+  const states = new Map<string, JobState<Item>>();
+  for (const item of items) {
+    const state = asStates(item).find(({ valueKey }) => hasKey(valueKey));
+    if (state === undefined) continue;
+    const other = states.get(state.valueKey);
+    if (other === undefined) {
+      states.set(state.valueKey, state);
+      continue;
+    }
+    const [kept, dropped] = state.folder === "dead" ? [other, state] : [state, other];
+    states.set(state.valueKey, { ...kept, leftovers: [...other.leftovers, dropped.item] });
+  }
+  return states;
+}
+
+/** A state, and the key that restores it. */
+export interface RestoredState<Item> {
+  readonly state: JobState<Item>;
+  /** Replaces a claim. It is null for other states, which are restored as they were. */
+  readonly released: ReturnType<typeof releasedState> | null;
+}
+
+/**
+ * Returns the states in the order of their jobs, because a worker starts each job as it appears.
+ * No handler would run a restored claim, so its job becomes ready, ahead of the waiting ones.
+ */
+export function restoreStates<Item extends KeyItem>(
+  states: JobStates<Item>,
+  nowMs: number,
+): RestoredState<Item>[] {
+  const firstMsByQueue = new Map<string, number>();
+  const firstMsOf = (queue: string): number => firstMsByQueue.get(queue) ?? Math.floor(nowMs);
+  for (const { position, queue } of states.values()) {
+    if (position === null) continue;
+    firstMsByQueue.set(queue, Math.min(firstMsOf(queue), Number(position.slice(0, TIME_DIGITS))));
+  }
+  const release = (state: JobState<Item>) =>
+    releasedState(state, state.item.value, Math.max(0, firstMsOf(state.queue) - 1));
+  const positionOf = ({ released, state }: RestoredState<Item>): string =>
+    (released ?? state).position ?? "";
+  return [...states.values()]
+    .map((state) => ({ state, released: state.folder === "active" ? release(state) : null }))
+    .sort((one, other) => compareText(positionOf(one), positionOf(other)));
+}
+
+const compareText = (one: string, other: string): number =>
+  one < other ? -1 : one > other ? 1 : 0;
+
+/** The writes of a job's two keys. */
+export interface JobWrites {
+  readonly valueKey: string;
+  readonly stateKey: string;
+  readonly operations: readonly [value: Operation, state: Operation];
+}
+
+/** What the cluster has of the jobs to restore, at one revision. */
+export interface StoredJobs {
+  /** The revisions of the keys that exist. */
+  readonly modRevisions: ReadonlyMap<string, number>;
+  readonly states: JobStates<{ readonly key: string }>;
+}
+
+/**
+ * Returns the transaction that writes a job unless its keys or `guardKey` have changed. Returns
+ * null if it would give the job a second state.
+ */
+export function restoreJob(
+  { operations, stateKey, valueKey }: JobWrites,
+  { modRevisions, states }: StoredJobs,
+  guardKey: string,
+): Txn | null {
+  const storedKey = states.get(valueKey)?.key ?? stateKey;
+  const replaced = storedKey === stateKey ? [] : [storedKey];
+  // A state without a value belongs to no job, so it can be replaced.
+  if (replaced.length > 0 && modRevisions.has(valueKey)) return null;
+  const guarded = [valueKey, stateKey, ...replaced, guardKey];
+  return {
+    if: guarded.map((key) => ({ key, mod_revision: modRevisions.get(key) ?? 0 })),
+    then: [...operations, ...replaced.map((key) => ({ delete: key }))],
+  };
+}
