@@ -29,26 +29,13 @@ export const standardError = logStreamTo(2);
 
 let reason: string | null = null;
 /** Null until logging starts. Only JSON logging starts before the flags are checked. */
-let log: {
-  readonly logger: Logger;
-  readonly isJson: boolean;
-  readonly logsRefusals: boolean;
-} | null = null;
-
-interface LoggingOptions extends Omit<LogLinesOptions, "wallMs" | "write"> {
-  /**
-   * Whether a text log has a refusal to start with a time and a level too. Nodes with `--id` print
-   * only the `balsa:` line, because released versions promise a single line.
-   */
-  readonly logsRefusals?: boolean;
-}
+let log: { readonly logger: Logger; readonly isJson: boolean } | null = null;
 
 /** From now on, notices and fatal errors are logged with a time and a level. */
-export function startLogging({ logsRefusals = false, ...options }: LoggingOptions): void {
+export function startLogging(options: Omit<LogLinesOptions, "wallMs" | "write">): void {
   const write = (line: string) => standardError.write(line);
   const logger = logLines({ ...options, wallMs: bunClock.wallMs, write });
-  const isJson = options.format === "json";
-  log = { logger, isJson, logsRefusals: logsRefusals || isJson };
+  log = { logger, isJson: options.format === "json" };
 }
 
 /**
@@ -67,7 +54,6 @@ export const exitReason = (): string | null => reason;
 export function exitWith(error: unknown): never {
   if (reason === null) {
     reason = describeFatalError(error);
-    if (error instanceof StartupError && !log?.logsRefusals) log = null;
     announce("error", reason);
     standardError.finish(FINISH_MS);
   }

@@ -21,8 +21,11 @@ export async function refusal(options: NodeOptions): Promise<string> {
       .trimEnd()
       .split("\n")
       .filter((line) => !INFORMATION.test(line));
-    expect(consoleErrors).toHaveLength(1);
-    return consoleErrors[0] ?? "";
+    const last = consoleErrors.pop() ?? "";
+    // Once logging has started, a text log has the same error with a time and a level before it.
+    const logged = consoleErrors.map((line) => line.replace(/^\S+ error node=\S+/, "balsa:"));
+    expect([[], [last]]).toContainEqual(logged);
+    return last;
   } finally {
     await node.kill();
   }
