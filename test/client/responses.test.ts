@@ -13,13 +13,16 @@ function respondingWith(body) {
   return client;
 }
 
-const entry = { index: 1, term: 1, command: "SET a", key: "a", value: 1 };
+const entry = {
+  index: 1,
+  term: 1,
+  command: "SET a",
+  key: "a",
+  value: 1,
+  took_effect: true,
+  reason: null,
+};
 const logOf = (item) => ({ items: [item], next_from: 2, commit_index: 1, first_index: 1 });
-
-test("accepts the log of the first release, which has no took_effect and no reason", async () => {
-  const { items } = await respondingWith(logOf(entry)).log();
-  expect(items).toEqual([{ ...entry, took_effect: null, reason: null }]);
-});
 
 test("accepts fields and enum values that a later release adds", async () => {
   const item = { ...entry, took_effect: false, reason: "over_quota", account: "worker" };

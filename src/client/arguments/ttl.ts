@@ -15,7 +15,7 @@ export interface TtlFields {
   readonly keep_ttl?: boolean | undefined;
 }
 
-/** Omits the fields that have no effect, because earlier releases reject them. */
+/** Omits the fields that have no effect. */
 export function ttlFields({ keepTtl, ttlMs }: TtlOptions): TtlFields {
   const kept = keepTtl ? { keep_ttl: true } : {};
   return ttlMs === undefined || ttlMs === null ? kept : { ttl: formatTtl(ttlMs), ...kept };

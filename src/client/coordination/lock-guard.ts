@@ -20,8 +20,8 @@ const RETRY_MS = 1_000;
 const POLL_MS_MAX = 10_000;
 /**
  * How many held locks of one program may be watched on connections of their own, because renewals
- * must still get one: Bun has 256, a browser 6. The others need a shared stream. On older nodes,
- * which have none, they are polled every third of their TTL.
+ * must still get one: Bun has 256, a browser 6. The others need a shared stream. If a proxy blocks
+ * that, they are polled every third of their TTL.
  */
 const WATCHES_MAX = 32;
 const WATCHES_MAX_IN_BROWSER = 2;

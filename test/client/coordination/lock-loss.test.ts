@@ -40,7 +40,7 @@ describe("a holder's signal", () => {
 
   test.each([
     ["watches all of them on a shared stream", true, 40],
-    ["polls some of them on an older node", false, 32],
+    ["polls some of them if a proxy blocks shared streams", false, 32],
   ])("aborts when the client holds many locks and %s", async (_, hasRoute, watches) => {
     const send = (url, init) =>
       fetch(hasRoute ? url : url.replace("/v1/streams", "/v1/unknown"), init);

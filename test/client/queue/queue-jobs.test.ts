@@ -2,7 +2,7 @@
 import { describe, expect, test } from "bun:test";
 import { createClient } from "../../../src/client";
 import { deadLetterState } from "../../../src/client/queue/dead-letter";
-import { invalidRequest, notEnabled, outOfSpace } from "../../../src/model/errors";
+import { invalidRequest, outOfSpace } from "../../../src/model/errors";
 import { FakeNetwork } from "../fake-network";
 
 const A = "http://a:1";
@@ -283,7 +283,7 @@ describe("the hint of a delayed job", () => {
     on(useEveryCall, { txnOperationsMax: 2, requestBytesMax: 1024 }),
   );
 
-  for (const refusal of [notEnabled, invalidRequest, outOfSpace]) {
+  for (const refusal of [invalidRequest, outOfSpace]) {
     test(
       `is left out at once after ${refusal("").code}`,
       on((world) => {

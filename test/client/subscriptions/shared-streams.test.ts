@@ -223,7 +223,7 @@ describe("watches", () => {
 
   const html = { status: 403, headers: { "content-type": "text/html" } };
   test.each([
-    ["an older node", null, () => Response.json({}, { status: 404 })],
+    ["a server without the route", null, () => Response.json({}, { status: 404 })],
     ["a proxy", null, () => new Response("<p>No</p>", html)],
     ["a gateway", null, () => Response.json({ message: "no" }, { status: 403 })],
     ["a failed CORS preflight", "http://page", () => Promise.reject(new TypeError("failed"))],

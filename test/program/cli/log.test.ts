@@ -1,7 +1,6 @@
 /** The details and filters of `balsa log`. */
 import { expect, test } from "bun:test";
 import { toForwardRange } from "../../../src/program/cli/commands/log";
-import { fakeResponse } from "../../client/fake-network";
 import { TestCli } from "./command-line";
 
 const txn = (cli: TestCli, then: readonly object[]) =>
