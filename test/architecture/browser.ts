@@ -11,12 +11,14 @@ import { type Rule, type Source, type Violation, violationAt, walk } from "./sou
 export const PAGE = "src/ui/dashboard/";
 const REPORT_PAGE = "src/ui/report/page/";
 
+/** These only compute, so `view` may call them. */
+const PURE_PACKAGES = ["diff"];
 /** Imports that may be bundled into the page. */
 const PACKAGES = new Set([
   "preact",
   "preact/hooks",
   "@preact/signals",
-  "diff",
+  ...PURE_PACKAGES,
   "uplot",
   "elkjs/lib/elk-api",
 ]);
@@ -75,7 +77,7 @@ function whyForbidden(source: Source, arrow: ImportArrow): string | null {
   const folder = folderOf(source.path);
   const { specifier, target } = arrow;
   if (target === null) {
-    if (isType(arrow)) return null;
+    if (isType(arrow) || PURE_PACKAGES.includes(specifier)) return null;
     if (!PACKAGES.has(specifier)) return `${specifier} is not among the packages of the page`;
     return folder === "view" ? "view is pure: it imports types of packages alone" : null;
   }

@@ -29,6 +29,7 @@ export const ALLOWED_IMPORTS: Readonly<Record<string, readonly string[]>> = {
     "client",
     "platform/admin-reset",
     "platform/hangup",
+    "platform/libc",
     "platform/memory",
     "platform/sync",
   ],
