@@ -85,7 +85,7 @@ describe("options", () => {
 
   test.each([
     ["set", { if_revision: 0 }, 'did you mean "ifRevision"?'],
-    ["set", { ifRevison: 0 }, 'did you mean "ifRevision"?'],
+    ["set", { ifRevison: 0 }, 'set has no option "ifRevison"; it takes ifRevision,'],
     ["set", { revision: 3 }, 'did you mean "ifRevision"?'],
     ["set", { ttl: 5 }, 'did you mean "ttlMs"?'],
     ["set", { ttlMs: 0 }, "ttlMs must be a positive number"],
