@@ -135,6 +135,14 @@ describe("over HTTP/2", () => {
     expect([head.headers[":status"], head.text]).toEqual([200, ""]);
   });
 
+  test("only the first medium body of a connection waits for a window", async () => {
+    const session = serve().http2();
+    const body = JSON.stringify({ key: "aw==", value: "A".repeat(10_000) });
+    await request(session, { ":path": "/v3/kv/put" }, body);
+    await request(session, { ":path": "/v3/kv/put" }, body);
+    expect(session.remoteSettings.initialWindowSize).toBeGreaterThan(body.length);
+  });
+
   test("a gateway watch delivers events and ends with its stream", async () => {
     const { http2, node, put } = serve();
     const stream = http2().request({ ":method": "POST", ":path": "/v3/watch" });

@@ -2,6 +2,7 @@
 import { crashIfAssertionFailed } from "../../../base/assert";
 import { DEFAULT_WINDOW, ERROR, NO_BYTES } from "./frames";
 import { encodeHeaders } from "./hpack";
+import { NARROW_WINDOW } from "./intake";
 import type { RequestFields } from "./request-fields";
 import type { Http2Stream, StreamHandler } from "./stream";
 
@@ -85,7 +86,10 @@ class HttpExchange implements StreamHandler {
         start: (controller) => {
           this.body = controller;
         },
-        pull: () => this.stream.allow(0, READING_WINDOW),
+        pull: () => {
+          if (this.receivedBytes >= NARROW_WINDOW) this.stream.widenInitialWindow();
+          this.stream.allow(0, READING_WINDOW);
+        },
         cancel: () => {
           this.body = null;
         },

@@ -67,6 +67,7 @@ export class Intake {
     private readonly pool: CreditPool,
   ) {}
 
+  /** Long-lived streams raise the limit too, so that a client can open many in few round trips. */
   onStreamOpened(): void {
     this.#callsPeak = Math.max(this.#callsPeak, this.streams.size - this.#longStreams);
     if (this.streamsMax - this.streams.size >= this.#callsMax / 2) return;
@@ -74,6 +75,8 @@ export class Intake {
     const affordable = Math.floor(this.pool.freeBytes / 2 / CALL_BYTES);
     const more = Math.min(this.#callsMax, affordable, STREAMS_MAX - this.#callsMax);
     this.#setCallsMax(this.#callsMax + more);
+    // Even without credit, the limit must grow with the long-lived streams.
+    this.#sendStreamsMax();
   }
 
   onStreamRemoved(wasLong: boolean): void {
@@ -87,7 +90,6 @@ export class Intake {
   /** A lock or a watch may last until another call ends it, so it must leave that call a stream. */
   addLongStream(): void {
     this.#longStreams++;
-    if (this.streamsMax - this.#longStreams < CALLS_MIN / 2) this.#sendStreamsMax();
   }
 
   /** Counts calls that start or cease to wait for the node with an unread request. */

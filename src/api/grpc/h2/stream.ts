@@ -69,7 +69,7 @@ export class Http2Stream {
     return this.owner.downloads;
   }
 
-  /** Marks a stream that may stay open for any time, so that the client may open another. */
+  /** Marks a new stream that may stay open for any time, so that the client may open another. */
   markLong(): void {
     if (this.isLong || this.isClosed) return;
     this.isLong = true;
