@@ -72,7 +72,7 @@ test.each(CASES)("a %s that stops %p ms after its requests ends them all", (role
 
   const starts = [
     ...REQUESTS.map((request) => (done) => handle.execute(request, trusted(9000), done)),
-    (done) => handle.admit(2 ** 20, 9000, 0, {}, done),
+    (done) => handle.admit(2 ** 20, 9000, { holder: 0 }, {}, done),
     watch,
   ];
   const submitAll = () =>

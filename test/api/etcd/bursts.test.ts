@@ -14,14 +14,15 @@ import {
   NARROW_WINDOW,
   WIDE_WINDOW_BYTES,
 } from "../../../src/api/grpc/h2/intake";
+import { LEASES_MAX } from "../../../src/model/limits";
 import { Seeded } from "../../../src/simulation/runtime/seeded";
 import { inspect } from "../../support/inspect";
-import { until } from "../../support/until";
 import { FrameClient, framed, put } from "../grpc/frame-client";
 import { PacedClient } from "../grpc/paced-client";
 import { testEtcd } from "./test-calls";
 
 const BUDGET_BYTES = 200_000;
+const ROUNDS_MAX = 5_000;
 const MEMORY_BUDGETS = /^(medium|large)_/;
 const key = Buffer.from("k");
 const get = encode("RangeRequest", { key });
@@ -49,7 +50,11 @@ function bursting(limits = {}, pool = new CreditPool(), nodes = 1) {
       for (const { name, used } of budgets()) peaks[name] = Math.max(peaks[name] ?? 0, used);
     }
   };
-  const runUntil = (isDone: () => boolean) => until(() => exchange().then(isDone));
+  // Virtual time advances in each turn of the event loop, so a real pause could expire the calls.
+  const runUntil = async (isDone: () => boolean) => {
+    for (let round = 0; round < ROUNDS_MAX; round++) if (await exchange().then(isDone)) return;
+    throw new Error(`gave up waiting for ${isDone}`);
+  };
   const finish = (...some: PacedClient[]) => runUntil(() => some.every(({ isDone }) => isDone));
   const isIdle = () => budgets().every((budget) => budget.used === 0);
   return { ...etcd, connect, exchange, finish, isIdle, peaks, pool, runUntil, used };
@@ -106,13 +111,55 @@ test.each([1_000, 10_000, 60_000, 200_000])(
   },
 );
 
-test("a follower sends a put again that the leader has refused for lack of a slot", async () => {
+test.each([
+  ["KV/Put", put()],
+  ["Lease/LeaseGrant", encode("LeaseGrantRequest", { TTL: 60 })],
+  ["Lease/LeaseRevoke", encode("LeaseRevokeRequest", { ID: 7n })],
+  ["Lease/LeaseKeepAlive", encode("LeaseKeepAliveRequest", { ID: 7n })],
+])("a follower sends %s again if the leader has no slot for it", async (path, request) => {
   const made = bursting({}, undefined, 3);
+  await made.call("/etcdserverpb.Lease/LeaseGrant", { ID: 7n, TTL: 60 });
   const { proposals } = inspect(made.node.cluster.leader());
   using submit = spyOn(proposals, "submit");
   submit.mockImplementationOnce(({ settle }) => settle(proposals.overloaded));
-  const { header } = await made.put("k", "v");
-  expect([submit.mock.calls.length, made.node.items.size, header.revision]).toEqual([2, 1, 2]);
+  const client = made.connect();
+  client.call(path, request);
+  await made.finish(client);
+  const forwarded = submit.mock.calls.filter(([{ origin }]) => origin === "peer");
+  expect([statusesOf(client), forwarded.length]).toEqual([[STATUS.OK], 2]);
+});
+
+test("a follower reports at once that an account has used up its share of the leases", async () => {
+  const made = bursting({}, undefined, 3);
+  const fields = { token: await made.enableAuth({ other: {} }) };
+  for (const { running } of made.node.cluster.nodes) {
+    const { holdings } = running.projection;
+    const full = { ...holdings.total, leases: LEASES_MAX - 1 };
+    Object.defineProperties(holdings, { total: { value: full }, of: { value: () => full } });
+  }
+  const client = made.connect();
+  client.call("Lease/LeaseGrant", encode("LeaseGrantRequest", { TTL: 60 }), { fields });
+  await made.finish(client);
+  expect(statusesOf(client)).toEqual([STATUS.RESOURCE_EXHAUSTED]);
+});
+
+test.each([
+  [1, 65_000],
+  [100, 3_000],
+])("%i puts of %i bytes may be sent before the server's settings", async (count, bytes) => {
+  const made = bursting({ largeBytesMax: 1 });
+  const [busy, client] = [made.connect(), made.connect()];
+  const resume = made.node.freeze();
+  times(5, () => busy.call("KV/Put", put(60_000)));
+  await busy.exchange();
+  times(count, () => client.call("KV/Put", put(bytes)));
+  client.streamsMax = Number.POSITIVE_INFINITY;
+  client.send();
+  expect(client.sentBytes).toBeGreaterThan(65_000);
+  await made.exchange(10);
+  resume();
+  await made.finish(client);
+  expect(statusesOf(client)).toEqual([STATUS.OK]);
 });
 
 test("a client that ignores the narrow window loses the calls that exceed it", async () => {
@@ -176,6 +223,14 @@ test("connections share a limit of calls, which locks and streams do not use up"
     locks.length - 1,
   ]);
   await made.runUntil(made.isIdle);
+});
+
+test("a client opens 1,000 streams within ten round trips", async () => {
+  const made = bursting();
+  const client = made.connect();
+  times(1_000, () => client.call("Lease/LeaseKeepAlive", new Uint8Array(), { ends: false }));
+  await made.exchange(10);
+  expect(client.openStreams).toBe(1_000);
 });
 
 test("renewals, health checks, watches and reads pass a burst on their connection", async () => {
@@ -301,6 +356,29 @@ test.each(READS)(
   },
 );
 
+test("an account that stalls on many connections does not delay another account", async () => {
+  const made = bursting();
+  await made.node.put([["k", "v".repeat(value.length)]]);
+  const fields = { token: await made.enableAuth({ other: { read: ["k"] } }) };
+  const signIn = { name: "other", password: "secret" };
+  const { token } = await made.call("/etcdserverpb.Auth/Authenticate", signIn);
+  made.node.freeze();
+  const read = encode("RangeRequest", { key, serializable: true });
+  for (const deaf of times(40, () => made.connect({ reads: false })))
+    deaf.call("KV/Range", read, { fields });
+  const runFor = async (ms: number) => {
+    for (const _ of times(ms, Number)) await made.exchange().then(() => made.node.run(1));
+  };
+  await runFor(20);
+  expect(made.used("medium_responses")).toBeGreaterThan(2 * BUDGET_BYTES);
+  const other = made.connect();
+  times(3, () => other.call("KV/Range", read, { fields: { token } }));
+  await runFor(20);
+  expect(statusesOf(other)).toEqual([STATUS.OK]);
+  const budget = made.node.handle.status.budgets().find(({ name }) => name === "medium_responses");
+  expect(budget.holders.length).toBe(1);
+});
+
 test.each([
   [0, [200]],
   [600_000, [200, 429]],
@@ -315,6 +393,28 @@ test.each([
   await made.exchange(10);
   thaw();
   expect([...new Set((await Promise.all(puts)).map(({ status }) => status))]).toEqual(statuses);
+});
+
+test("the gateway reads a medium body only once it has memory", async () => {
+  const made = bursting({ largeBytesMax: 1 });
+  const gateway = new Gateway(made.service, made.calls);
+  const json = Buffer.from(JSON.stringify({ key: "aw==", value: "A".repeat(10_000) }));
+  let reads = 0;
+  const pull = (source) => {
+    reads++;
+    source.enqueue(json);
+    source.close();
+  };
+  const thaw = made.node.freeze();
+  const puts = times(5, () => {
+    const body = new ReadableStream({ pull }, { highWaterMark: 0 });
+    const init = { method: "POST", body, headers: { "content-length": `${json.length}` } };
+    return gateway.handle(new Request("http://a/v3/kv/put", init), "a");
+  });
+  await made.exchange(10);
+  expect(reads).toBe(1);
+  thaw();
+  expect((await Promise.all(puts)).filter(({ ok }) => ok).length).toBe(5);
 });
 
 test("the gateway's writes wait for memory, and its responses hold it over HTTP/2", async () => {

@@ -67,6 +67,10 @@ export class PacedClient {
   /** Takes a turn of the event loop, reads what has arrived, and sends what is allowed. */
   async exchange(): Promise<void> {
     for (const frame of await this.frames.frames()) this.#onFrame(frame);
+    this.send();
+  }
+
+  send(): void {
     for (const call of this.calls.slice(this.#started)) {
       if (this.#open.size >= this.streamsMax) break;
       call.id = 2 * this.#started++ + 1;

@@ -4,9 +4,10 @@ import { votersOf } from "../../../src/machines/raft/context";
 import type { Command, CommandResult, TxnCommand, TxnResult } from "../../../src/model/command";
 import { RequestError } from "../../../src/model/errors";
 import { textToKey } from "../../../src/model/key";
+import type { Requester } from "../../../src/model/shares";
 import type { OperationResult } from "../../../src/model/txn";
 import type { Key, KeyValue, LogIndex, Revision } from "../../../src/model/types";
-import { logIndex, revision } from "../../../src/model/types";
+import { logIndex, NO_ACCOUNT, revision } from "../../../src/model/types";
 import { trusted } from "../../../src/simulation/cluster/pending-request";
 import { toCommand, type WriteCall } from "../../../src/simulation/cluster/write-call";
 import type { SimulatedNode } from "../../../src/simulation/node/node";
@@ -25,6 +26,8 @@ import { textOf } from "../models/txn-model";
 import type { Run } from "../run";
 import { type LogicalWrite, recordWrite } from "./logical-write";
 import { type Copy, RequestTracker } from "./request-tracker";
+
+const PACED: Requester = { holder: NO_ACCOUNT, isPaced: true };
 
 type WriteEnd = CommandResult | RequestError | "refused" | "lost";
 
@@ -70,6 +73,17 @@ export class Clients extends RequestTracker {
   ): void {
     const logicalWrite = { ...this.#createWrite(--this.#lastSubmitted, command), onDecided };
     this.#attempt(logicalWrite, node, timeoutMs);
+  }
+
+  /** Like `submit`, for a client of the etcd port, which does not retry after a refusal. */
+  submitPaced(
+    node: SimulatedNode,
+    command: WriteCall,
+    timeoutMs: number,
+    onDecided: () => void = () => {},
+  ): void {
+    const created = this.#createWrite(--this.#lastSubmitted, command);
+    this.#attempt({ ...created, isPaced: true, onDecided }, node, timeoutMs);
   }
 
   /** Whether the same command was already sent with the same idempotency key. */
@@ -189,7 +203,7 @@ export class Clients extends RequestTracker {
       send: (actor, answer) =>
         inspect(actor).proposals.propose(
           toCommand(logicalWrite.command),
-          trusted(timeoutMs),
+          { ...trusted(timeoutMs), ...(logicalWrite.isPaced && { requester: PACED }) },
           answer,
         ),
     });

@@ -20,6 +20,8 @@ export interface LogicalWrite {
   readonly createdMs: number;
   readonly record: WriteRecord;
   readonly onDecided?: (result: CommandResult) => void;
+  /** See `Requester.isPaced`. */
+  readonly isPaced?: boolean;
   /** Whether an attempt had an unknown outcome. */
   isDoubtful: boolean;
   isSettled: boolean;

@@ -94,7 +94,7 @@ const MISBEHAVIORS: readonly [string, string | null, (hog: Hog) => unknown][] = 
   ],
   [
     "unread batches of small values",
-    "large_responses",
+    "medium_responses",
     (hog) => times(40, () => hog.send("POST /v1/batch", lines({ get: "hog/small" }))),
   ],
   [
