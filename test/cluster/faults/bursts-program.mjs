@@ -105,6 +105,7 @@ function gatewayApi() {
     get: post("range", range),
     put: post("put", put),
     txn: post("txn", txn),
+    flood: post("txn", txn),
     watch: () => send(etcdPort, "POST", "/v3/watch", JSON.stringify(create)),
   };
 }

@@ -1,6 +1,7 @@
 /**
  * A node with 512 MiB and 80 MB of data gets bursts of every kind and size, on both ports. It must
- * survive all, and the etcd port must refuse nothing. The test prints the peaks of its memory.
+ * survive all, and the etcd port must refuse nothing but a flood on its gateway. The test prints
+ * the peaks of its memory.
  */
 import { afterAll, expect, test } from "bun:test";
 import { randomBytes } from "node:crypto";
@@ -13,8 +14,13 @@ const MiB = 2 ** 20;
 const LIMIT_BYTES = 512 * MiB;
 const DATA_BYTES = 80e6;
 const SIZES_KB = [1, 10, 60, 200, 1000];
-const APIS = ["grpc", "gateway", "http", "batch"];
-const KINDS = ["get", "put", "txn", "watch"];
+/** A flood is a burst of transactions that exceeds the memory for waiting requests. */
+const KINDS_BY_API = {
+  grpc: ["get", "put", "txn", "watch"],
+  gateway: ["get", "put", "txn", "flood", "watch"],
+  http: ["get", "put", "txn", "watch"],
+  batch: ["get", "put", "txn"],
+};
 const PROGRAM = join(import.meta.dir, "bursts-program.mjs");
 const TEST_MS_MAX = 600_000;
 
@@ -22,6 +28,7 @@ const TEST_MS_MAX = 600_000;
 function sizeOf(api: string, kind: string, valueBytes: number) {
   const fitting = (bytes: number, most: number) => Math.min(most, Math.ceil(bytes / valueBytes));
   if (kind === "watch") return { connections: 50, calls: fitting(10e6, 500) };
+  if (kind === "flood") return { connections: fitting(240e6, 4000), calls: fitting(240e6, 4000) };
   if (api === "grpc")
     return { connections: 40, calls: fitting(kind === "txn" ? 160e6 : 480e6, 10_000) };
   if (api === "batch") {
@@ -58,8 +65,8 @@ async function survive(group: MemoryGroup, apiPort: number, etcdPort: number, si
     await write(apiPort, keys, 10_000);
   }
   for (let at = 0; at < 10; at++) await write(apiPort, [`burst/${at}`], valueBytes);
-  for (const api of APIS) {
-    for (const kind of api === "batch" ? KINDS.slice(0, -1) : KINDS) {
+  for (const [api, kinds] of Object.entries(KINDS_BY_API)) {
+    for (const kind of kinds) {
       const name = `${api} ${kind}`;
       const size = sizeOf(api, kind, valueBytes);
       const startMs = performance.now();
@@ -76,7 +83,7 @@ async function survive(group: MemoryGroup, apiPort: number, etcdPort: number, si
       expect({ name, kills: group.kills }).toEqual({ name, kills: 0 });
       expect(statuses.ok).toBeGreaterThan(0);
       // A watcher that falls too far behind is closed, and resumes.
-      const mayRefuse = api === "http" || api === "batch" || kind === "watch";
+      const mayRefuse = api === "http" || api === "batch" || kind === "watch" || kind === "flood";
       if (!mayRefuse) expect({ name, ...statuses }).toEqual({ name, ok: size.calls });
       await write(apiPort, ["after"], 100);
     }

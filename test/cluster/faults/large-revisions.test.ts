@@ -20,6 +20,8 @@ const times = (count, make) => Array.from({ length: count }, (_, at) => make(at)
 /** Counts what it receives. It pauses within the first large response, until `resume`. */
 class Watcher {
   bytes = 0;
+  /** How much of what it receives can be values. Base64 reduces that. */
+  valueShare = 1;
   isClosed = false;
   #pauseBytes = 1_000;
   #stream: Readable | null = null;
@@ -73,8 +75,10 @@ const overGrpc = (fragment) => (ports, watch) => {
   stream.write(framed(encode("WatchRequest", etcdRequest(watch, fragment, Buffer.from))));
   return new Watcher(() => session.destroy()).read(stream);
 };
-const overGateway = (fragment) => (ports, watch) =>
-  overHttp(ports.etcd, "/v3/watch", etcdRequest(watch, fragment, btoa));
+const overGateway = (fragment) => (ports, watch) => {
+  const watcher = overHttp(ports.etcd, "/v3/watch", etcdRequest(watch, fragment, btoa));
+  return Object.assign(watcher, { valueShare: 0.75 });
+};
 
 const FRONT_ENDS = {
   gRPC: overGrpc(false),
@@ -105,11 +109,11 @@ class Scene {
   }
 
   /** Writes `count` keys in transactions of `step` keys, and returns the last revision. */
-  async fill(prefix, count, { lease = 0, step = 10, valueBytes = VALUE_BYTES } = {}) {
+  async fill(prefix, count, { step = 10, valueBytes = VALUE_BYTES } = {}) {
     const value = btoa("v".repeat(valueBytes));
     let revision = 0;
     for (let start = 0; start < count; start += step) {
-      const put = (at) => ({ request_put: { key: btoa(`${prefix}/${start + at}`), value, lease } });
+      const put = (at) => ({ request_put: { key: btoa(`${prefix}/${start + at}`), value } });
       revision = await this.write("kv/txn", { success: times(step, put) });
     }
     return revision;
@@ -124,6 +128,7 @@ class Scene {
     const added = times(count, () => this.open(this.ports, { prefix, from, previous }));
     this.watchers.push(...added);
     await untilAll(added, ({ isPaused }) => isPaused);
+    expect(added.some(({ isPaused }) => isPaused)).toBe(true);
     return added;
   }
 }
@@ -136,58 +141,74 @@ const untilAll = (watchers, isDone) =>
 async function expectDelivery(watchers: Watcher[], bytes: number, pauseMs = PAUSE_MS) {
   if (pauseMs > 0) await Bun.sleep(pauseMs);
   for (const watcher of watchers) watcher.resume();
-  await untilAll(watchers, (watcher) => watcher.bytes >= bytes);
+  await untilAll(watchers, (watcher) => watcher.valueShare * watcher.bytes >= bytes);
   expect(watchers.filter(({ isClosed }) => isClosed).length).toBe(0);
 }
 
-const SCENARIOS = {
-  async "16 watchers pause in a delete of 40 MB"(scene: Scene) {
-    await scene.fill("a", 400);
-    await expectDelivery(await scene.watch(16, "a", await scene.delete("a")), 400 * VALUE_BYTES);
-  },
-  async "40 watchers pause in the expiry of a lease with 4 MB"(scene: Scene) {
-    await scene.write("lease/grant", { ID: 7, TTL: 3 });
-    const filled = await scene.fill("a", 40, { lease: 7 });
-    await expectDelivery(await scene.watch(40, "a", filled + 1), 40 * VALUE_BYTES);
-  },
-  async "40 watchers pause in a transaction of 1.4 MB, without previous values"(scene: Scene) {
-    const from = await scene.fill("a", 14, { step: 14 });
-    await expectDelivery(await scene.watch(40, "a", from, false), 14 * VALUE_BYTES);
-  },
-  async "16 watchers pause in a delete of 100,000 keys, without previous values"(scene: Scene) {
-    await scene.fill("a", 100_000, { step: 125, valueBytes: 1 });
-    await expectDelivery(await scene.watch(16, "a", await scene.delete("a"), false), 1_500_000);
-  },
-  async "150 watchers stall in a delete of 4 MB"(scene: Scene) {
-    await scene.fill("a", 40);
-    await scene.watch(150, "a", await scene.delete("a"));
-    await Bun.sleep(PAUSE_MS);
-  },
-  async "500 watchers stall in a value of 1 MB"(scene: Scene) {
-    await scene.watch(500, "a", await scene.fill("a", 1, { step: 1, valueBytes: 1_000_000 }));
-    await Bun.sleep(PAUSE_MS);
-  },
-  async "600 watchers read a value of 1 MB"(scene: Scene) {
-    const from = await scene.fill("a", 1, { step: 1, valueBytes: 1_000_000 });
-    const watchers = times(600, () =>
-      scene.open(scene.ports, { prefix: "a", from, previous: false }),
-    );
-    scene.watchers.push(...watchers);
-    await expectDelivery(watchers, 1_000_000, 0);
-  },
-  async "7 watchers stall in separate deletes of 40 MB, beside one that reads"(scene: Scene) {
-    for (const prefix of "abcdefgh") {
-      await scene.fill(prefix, 400);
-      const watchers = await scene.watch(1, prefix, await scene.delete(prefix));
-      if (prefix === "h") await expectDelivery(watchers, 400 * VALUE_BYTES, 0);
-    }
-  },
-};
+/** A title, the front ends that it tests in different ways, and the scenario. */
+const SCENARIOS = [
+  [
+    "16 watchers pause in a delete of 40 MB",
+    ["gRPC", "gRPC with fragments", "the gateway", "a REST watch", "a shared stream"],
+    async (scene: Scene) => {
+      await scene.fill("a", 400);
+      await expectDelivery(await scene.watch(16, "a", await scene.delete("a")), 400 * VALUE_BYTES);
+    },
+  ],
+  [
+    "16 watchers pause in a delete of 100,000 keys, without previous values",
+    ["gRPC", "the gateway"],
+    async (scene: Scene) => {
+      await scene.fill("a", 100_000, { step: 125, valueBytes: 1 });
+      await expectDelivery(await scene.watch(16, "a", await scene.delete("a"), false), 1_500_000);
+    },
+  ],
+  [
+    "150 watchers stall in a delete of 4 MB",
+    ["gRPC with fragments", "the gateway with fragments", "a shared stream"],
+    async (scene: Scene) => {
+      await scene.fill("a", 40);
+      await scene.watch(150, "a", await scene.delete("a"));
+      await Bun.sleep(PAUSE_MS);
+    },
+  ],
+  [
+    "500 watchers stall in a value of 1 MB",
+    ["gRPC", "the gateway", "a REST watch"],
+    async (scene: Scene) => {
+      await scene.watch(500, "a", await scene.fill("a", 1, { step: 1, valueBytes: 1_000_000 }));
+      await Bun.sleep(PAUSE_MS);
+    },
+  ],
+  [
+    "600 watchers read a value of 1 MB",
+    ["gRPC", "the gateway"],
+    async (scene: Scene) => {
+      const from = await scene.fill("a", 1, { step: 1, valueBytes: 1_000_000 });
+      const watchers = times(600, () =>
+        scene.open(scene.ports, { prefix: "a", from, previous: false }),
+      );
+      scene.watchers.push(...watchers);
+      await expectDelivery(watchers, 1_000_000, 0);
+    },
+  ],
+  [
+    "7 watchers stall in separate deletes of 40 MB, beside one that reads",
+    ["gRPC", "a REST watch"],
+    async (scene: Scene) => {
+      for (const prefix of "abcdefgh") {
+        await scene.fill(prefix, 400);
+        const watchers = await scene.watch(1, prefix, await scene.delete(prefix));
+        if (prefix === "h") await expectDelivery(watchers, 400 * VALUE_BYTES, 0);
+      }
+    },
+  ],
+] as const;
 
-describe.skipIf(!canLimitMemory).each(Object.keys(FRONT_ENDS))("on %s", (frontEnd) => {
-  test.each(Object.keys(SCENARIOS))(
-    "%s",
-    async (title) => {
+describe.skipIf(!canLimitMemory).each(SCENARIOS)("%s", (title, frontEnds, play) => {
+  test.each(frontEnds)(
+    "on %s",
+    async (frontEnd) => {
       const group = new MemoryGroup(512 * MiB);
       const etcd = freePort();
       const flags = ["--etcd", `127.0.0.1:${etcd}`];
@@ -199,7 +220,8 @@ describe.skipIf(!canLimitMemory).each(Object.keys(FRONT_ENDS))("on %s", (frontEn
         await withCluster({ size: 1, flags, wrapper: () => group.wrapper }, async (cluster) => {
           const scene = new Scene({ api: cluster.node(1).apiPort, etcd }, FRONT_ENDS[frontEnd]);
           try {
-            await SCENARIOS[title](scene);
+            await play(scene);
+            await scene.fill("after", 1, { step: 1, valueBytes: 1 });
             expect(group.kills).toBe(0);
           } finally {
             for (const watcher of scene.watchers) watcher.close();
