@@ -55,7 +55,7 @@ export const pacedWriteRefused: Mutant = {
 
 export const pacedWriteResentInDoubt: Mutant = {
   id: "paced-write-resent-in-doubt",
-  bug: "A follower also resends a write to which the leader has not responded, so it applies twice.",
+  bug: "A follower also resends a write that got no response, so it is applied twice.",
   source: "ours: only a refusal shows that a write was not applied",
   caughtBy: [EXACTLY_ONCE, LOG_ORDER],
   patches: (countCall) => [
