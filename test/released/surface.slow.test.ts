@@ -1,11 +1,11 @@
 /**
- * Nothing that the last release offered is gone, and nothing is demanded that it did not demand.
+ * Nothing that the last release documented is gone, and nothing new is demanded of its programs.
  * `scripts/record-release.ts` wrote `surface.txt` from that release's code: never edit it.
  */
 import { describe, expect, test } from "bun:test";
 import { Command } from "commander";
 import { commandFacts, declaredFacts } from "../../scripts/released/declared-facts";
-import { findBreaks } from "../../scripts/released/facts";
+import { documentedFacts, findBreaks } from "../../scripts/released/facts";
 import { openApiFacts, schemaFacts } from "../../scripts/released/schema-facts";
 import { metricFacts, servedFacts } from "../../scripts/released/served-facts";
 import { projectRoot } from "../architecture/source";
@@ -46,6 +46,12 @@ test.each([
 ])("reports the loss of %s", (fact) => {
   const without = released.filter((other) => other !== fact);
   expect(findBreaks(released, without)).toEqual([`gone: ${fact}`]);
+});
+
+test("only the fields that the manual shows are recorded, with their demands", () => {
+  const shown = ["route GET /a .key", "route GET /a .key ! requires unnamed", "etcd Field is 1"];
+  const facts = [...shown, "route GET /a .hidden", "route GET /a .hidden.key"];
+  expect(documentedFacts(facts, "The route `GET /a` returns `key`.")).toEqual(shown);
 });
 
 /** Tests the facts of `text` against those of its edited versions. */
