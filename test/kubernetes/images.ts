@@ -5,13 +5,13 @@ import { $ } from "bun";
 import { projectRoot } from "../architecture/source";
 import { checkOutVersion } from "../cluster/harness/earlier-version";
 import { EXECUTABLE, kindOf } from "../cluster/harness/executable";
-import { RELEASES } from "../released/releases";
+import { PREVIOUS_RELEASE } from "../released/releases";
 
 export const IMAGE_REPOSITORY = "localhost/balsa";
 export const PAUSE_IMAGE = "localhost/pause:1";
 export const ARCHIVES = ["balsa.tar", "released.tar", "pause.tar"] as const;
 /** The last release, its highest level, and where its chart is copied to. */
-export const RELEASE = RELEASES.at(-1) ?? "";
+export const RELEASE = PREVIOUS_RELEASE;
 export const RELEASED_LEVEL = 6;
 export const RELEASED_CHART = "released-chart";
 

@@ -1,6 +1,6 @@
 /**
- * The data directories and the backup of each release since 4782e54 must open with all their
- * contents. Each kind of content occurs both in the snapshot and in the log after it.
+ * The data directories, the backup and the export of each release since 4782e54 must open with all
+ * their contents. Each kind of content occurs both in the snapshot and in the log after it.
  * `data.slow.test.ts` has the first release, which recorded less.
  */
 import { describe, expect, test } from "bun:test";
@@ -8,12 +8,13 @@ import { cpSync } from "node:fs";
 import { join } from "node:path";
 import { type Client, createClient } from "../../src/client";
 import { Cluster, type ClusterOptions } from "../cluster/harness/cluster";
+import { balsa } from "../cluster/harness/command";
 import { eventually } from "../cluster/harness/deadline";
 import { NamedNodes } from "../cluster/harness/named-nodes";
 import { freePort } from "../cluster/harness/ports";
 import { EVENT_MS_MAX } from "../support/timeouts";
 import { BACKUPS } from "./backups";
-import { type Release, unpack } from "./releases";
+import { extract, RELEASES_WITH_EXPORTS, type Release, unpack } from "./releases";
 
 interface Request {
   readonly path: string;
@@ -30,12 +31,21 @@ interface Exchange extends Request {
   readonly answer: object;
 }
 
+interface Item {
+  readonly key: string;
+  readonly key_encoding?: string;
+  readonly value: unknown;
+  readonly encoding?: string;
+  readonly lease?: string;
+  readonly expires_in_ms?: number;
+}
+
 interface Expected {
   readonly revision: number;
   readonly compacted_revision: number;
   /** The `Authorization` header of each account. */
   readonly logins: Record<string, string>;
-  readonly items: readonly { key: string; value: unknown }[];
+  readonly items: readonly Item[];
   readonly raw: readonly { key: string; base64: string }[];
   readonly leases: readonly { lease: string; ttl_ms: number; keys: string[] }[];
   readonly locks: readonly { name: string; key: string; token: number; lease: string }[];
@@ -56,6 +66,7 @@ type Send = (request: Request) => Promise<Response>;
 
 /** A running node, and what its release recorded. */
 interface Opened {
+  readonly endpoint: string;
   readonly send: Send;
   readonly client: Client;
   readonly expected: Expected;
@@ -88,8 +99,9 @@ async function withNodes(
   const etcdPorts = [freePort(), freePort(), freePort()];
   const flagsOf = (id: number) => ["--etcd", `127.0.0.1:${etcdPorts[id - 1]}`];
   const cluster = new Cluster({ ...options, flagsOf });
-  const token = expected.logins.admin.replace("Bearer ", "");
+  const token = expected.logins.admin?.replace("Bearer ", "");
   const nodes = cluster.nodes.map(({ apiPort }, at) => ({
+    endpoint: `127.0.0.1:${apiPort}`,
     send: senderTo(apiPort, etcdPorts[at], expected),
     client: createClient({ endpoints: [`127.0.0.1:${apiPort}`], token, timeoutMs: EVENT_MS_MAX }),
     expected,
@@ -226,6 +238,17 @@ const NAMED_ITEMS = [
 ];
 const NEXT_WRITE = { method: "POST", path: "/set", body: { key: "next", value: 1 } };
 
+/** Checks the only node of a cluster that was restored or recovered. */
+async function expectNewHistory([node]: readonly Opened[]): Promise<void> {
+  const { expected } = node;
+  await expectKeysLeasesAndLocks({ ...node, expected: withRetiredLeases(expected) });
+  await expectTtlsAndQueues(node);
+  const reads = expected.reads.filter(({ inBackup }) => inBackup);
+  await expectExchanges(node.send, reads);
+  expect((await bodyOf(node.send, NEXT_WRITE)).revision).toBeGreaterThan(expected.revision);
+  await expectWorkContinues(node);
+}
+
 function testNumberedCluster(release: Release): void {
   test("each node serves everything, with its history and cached results", async () => {
     using data = await unpack<Expected>(release);
@@ -249,12 +272,51 @@ function testNumberedCluster(release: Release): void {
     using data = await unpack<Expected>(release);
     const { expected, folder } = data;
     const flags = ["--restore", await find(folder)];
-    await withNodes(expected, { size: 1, flags }, async ([node]) => {
-      await expectKeysLeasesAndLocks({ ...node, expected: withRetiredLeases(expected) });
+    await withNodes(expected, { size: 1, flags }, expectNewHistory);
+  });
+}
+
+function testRecovery(release: Release): void {
+  test("a recovery of one node keeps everything but history and cached results", async () => {
+    using data = await unpack<Expected>(release);
+    const { expected, folder } = data;
+    const directory = join(folder, "d", "1");
+    const { code, err } = await balsa([], ["recover", "--data", directory, "--yes"]);
+    expect(code, err).toBe(0);
+    await withNodes(expected, { size: 1, dataDirectory: () => directory }, expectNewHistory);
+  });
+}
+
+/** The state of the job with the ID `active`, which was running. `afterImport` describes it. */
+const RUNNING_JOB = /\/(active|ready)\/\w+\/active$/;
+
+/** An export omits keys with a lease. An import gives new revisions, and starts each TTL again. */
+const importedParts = (items: readonly Item[]) =>
+  items
+    .filter(({ key, lease }) => lease === undefined && !RUNNING_JOB.test(key))
+    .map(({ encoding, expires_in_ms, key, key_encoding, value }) =>
+      timeless({ key, key_encoding, value, encoding, expires_in_ms }),
+    );
+
+/** An import makes a running job ready, and does not count its attempt. */
+const afterImport = (recorded: NonNullable<Expected["jobs"]>[number]) =>
+  recorded.id === "active"
+    ? { ...recorded, job: { ...recorded.job, state: "ready", attempts: 0 } }
+    : recorded;
+
+function testExport(release: Release): void {
+  test("an import of the export has every key without a lease, and runs the jobs", async () => {
+    using data = await unpack<Expected>(release);
+    using records = await extract(`journals-and-exports/${release}`);
+    const jobs = data.expected.jobs?.map(afterImport);
+    const expected = { ...data.expected, jobs, logins: {} };
+    await withNodes(expected, { size: 1 }, async ([node]) => {
+      const file = join(records.folder, "export.jsonl");
+      const { code, err } = await balsa([], ["import", file, "--endpoints", node.endpoint]);
+      expect(code, err).toBe(0);
+      const { items } = await bodyOf(node.send, { path: "/v1/kv" });
+      expect(importedParts(items)).toEqual(importedParts(expected.items));
       await expectTtlsAndQueues(node);
-      const reads = expected.reads.filter(({ inBackup }) => inBackup);
-      await expectExchanges(node.send, reads);
-      expect((await bodyOf(node.send, NEXT_WRITE)).revision).toBeGreaterThan(expected.revision);
       await expectWorkContinues(node);
     });
   });
@@ -281,6 +343,8 @@ function testNamedCluster(release: Release, clusterId: string): void {
 export function testContents(releases: readonly Release[]): void {
   describe.each([...releases])("the data of %s", (release) => {
     testNumberedCluster(release);
+    testRecovery(release);
+    if (RELEASES_WITH_EXPORTS.includes(release)) testExport(release);
     const clusterId = NAMED_CLUSTER_IDS.find(([named]) => named === release)?.[1];
     if (clusterId !== undefined) testNamedCluster(release, clusterId);
   });

@@ -3,7 +3,7 @@ import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 
-/** The commits of all releases, oldest first. */
+/** The commits of all releases, oldest first. The data of each must open. */
 export const RELEASES = [
   "30e57bf",
   "4782e54",
@@ -21,25 +21,29 @@ export const RELEASES = [
 ] as const;
 export type Release = (typeof RELEASES)[number];
 
+/** The only release whose nodes, clients and programs must work with the current code. */
+export const PREVIOUS_RELEASE: Release = RELEASES[RELEASES.length - 1];
+
 /** The releases between 1a09a4d and the newest. They write the same formats as those two. */
 export const RELEASES_WITH_SAME_FORMATS = RELEASES.slice(RELEASES.indexOf("1a09a4d") + 1, -1);
 
-/** The statements of the typed programs. A release's file has only those that it added. */
-export function releasedStatements(releases: readonly Release[] = RELEASES): string[] {
-  const read = (release: Release) =>
-    readFileSync(join(import.meta.dir, `${release}.program.txt`), "utf8");
-  return releases.flatMap((release) => read(release).split("\n")).filter((line) => line !== "");
+/** The releases that have `balsa export`. */
+export const RELEASES_WITH_EXPORTS = RELEASES.slice(RELEASES.indexOf("1af1e7d"));
+
+/** Unpacks an archive of this folder into a temporary one, which is removed on disposal. */
+export async function extract(archive: string) {
+  const folder = mkdtempSync(join(tmpdir(), "balsa-released-"));
+  const bytes = readFileSync(join(import.meta.dir, `${archive}.tar.zst`));
+  await new Bun.Archive(Bun.zstdDecompressSync(bytes)).extract(folder);
+  return { folder, [Symbol.dispose]: () => rmSync(folder, { recursive: true }) };
 }
 
 /**
- * Unpacks a release's data into a temporary folder, which is removed on disposal. It holds the
- * directories `d/1` to `d/3` of one cluster, `backup.balsa`, and in `expected.json` what that
- * cluster returned.
+ * Unpacks an archive that describes its contents in `expected.json`. That of a release holds the
+ * directories `d/1` to `d/3` of one cluster, and `backup.balsa`.
  */
-export async function unpack<Expected>(release: Release) {
-  const folder = mkdtempSync(join(tmpdir(), "balsa-released-"));
-  const bytes = readFileSync(join(import.meta.dir, `${release}.tar.zst`));
-  await new Bun.Archive(Bun.zstdDecompressSync(bytes)).extract(folder);
-  const expected: Expected = JSON.parse(readFileSync(join(folder, "expected.json"), "utf8"));
-  return { folder, expected, [Symbol.dispose]: () => rmSync(folder, { recursive: true }) };
+export async function unpack<Expected>(archive: string) {
+  const data = await extract(archive);
+  const expected: Expected = JSON.parse(readFileSync(join(data.folder, "expected.json"), "utf8"));
+  return { ...data, expected };
 }

@@ -11,7 +11,7 @@ const KEYS = ["a", "b", "c"];
 export const sleep = (ms) => new Promise((resolve) => setTimeout(resolve, ms));
 
 /** Returns the failures of one program. `connect` returns a new client for its keys. */
-export async function runFunctionProgram(connect, seed, limitMs, hasUnawaited = true) {
+export async function runFunctionProgram(connect, seed, limitMs) {
   const { below, pick } = randomFrom(seed);
   const [client, second] = [connect(), connect()];
   const keys = KEYS.slice(0, 1 + below(KEYS.length));
@@ -67,7 +67,7 @@ export async function runFunctionProgram(connect, seed, limitMs, hasUnawaited = 
       () => counted(key, client.increment(key)),
       () => client.getMany([key, read]),
       () => update(key, body),
-      () => update(key, hasUnawaited ? drawStarter(key) : body),
+      () => update(key, drawStarter(key)),
       () => counted(key, client.transact(add(key, read, body))),
       () => client.transact((tx) => tx.get(read).then(body)),
     ])();

@@ -229,23 +229,18 @@ async function runProgram(connect, seed, limitMs) {
 
 const shorten = (text) => `${text}`.replace(/(.{1,2}?)\1{20,}/gu, "$1…").slice(0, 500);
 
-function runFunctions(connect, seed, hasUnawaited = true) {
-  return runFunctionProgram(
-    () => connect(() => SHORT_LIMIT_MS),
-    seed,
-    SHORT_LIMIT_MS,
-    hasUnawaited,
-  );
+function runFunctions(connect, seed) {
+  return runFunctionProgram(() => connect(() => SHORT_LIMIT_MS), seed, SHORT_LIMIT_MS);
 }
 
-/** Names the programs that complete with a client of any release, in whatever order. */
-export async function completedPrograms(create, url, firstSeed, count, hasUnawaited) {
+/** Names the programs that complete with the client that `create` returns, in whatever order. */
+export async function completedPrograms(create, url, firstSeed, count) {
   const names = [];
   const isStuck = (difference) => /: throws (conflict|no_answer|timeout)/.test(difference);
   for (let seed = firstSeed; seed < firstSeed + count; seed++) {
     const differences = await runProgram(connector(create, url), seed, SHORT_LIMIT_MS);
     if (!differences.some(isStuck)) names.push(`calls of seed ${seed}`);
-    const failures = await runFunctions(connector(create, url), seed, hasUnawaited);
+    const failures = await runFunctions(connector(create, url), seed);
     if (failures.length === 0) names.push(`functions of seed ${seed}`);
   }
   return names;

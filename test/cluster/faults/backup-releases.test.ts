@@ -3,12 +3,11 @@ import { expect, test } from "bun:test";
 import { readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { createClient } from "../../../src/client";
-import { RELEASES } from "../../released/releases";
+import { PREVIOUS_RELEASE } from "../../released/releases";
 import { type Cluster, withCluster } from "../harness/cluster";
 import { balsa } from "../harness/command";
 import { checkOutVersion, hasVersion } from "../harness/earlier-version";
 
-const LAST_RELEASE = RELEASES.at(-1) ?? RELEASES[0];
 const TTL_MS = 3_600_000;
 
 const createClientFor = (cluster: Cluster) =>
@@ -49,22 +48,24 @@ async function readState(cluster: Cluster, lease: string) {
   };
 }
 
-test.skipIf(!hasVersion(LAST_RELEASE))(`${LAST_RELEASE} restores a backup without history`, () =>
-  withCluster({ size: 1 }, async (cluster) => {
-    const lease = await fill(cluster);
-    const expected = await readState(cluster, lease);
-    expect(expected.items.map(({ hasTtl }) => hasTtl)).toEqual([false, false, true]);
-    expect(JSON.stringify(expected.accounts)).toContain("reader");
-    const file = join(cluster.folder, "new.backup");
-    expect((await balsa(cluster.nodes, ["backup", file])).code).toBe(0);
-    const text = readFileSync(file, "latin1");
-    expect(text).toContain("k/overwritten");
-    expect(text).not.toContain("obsolete");
+test.skipIf(!hasVersion(PREVIOUS_RELEASE))(
+  `${PREVIOUS_RELEASE} restores a backup without history`,
+  () =>
+    withCluster({ size: 1 }, async (cluster) => {
+      const lease = await fill(cluster);
+      const expected = await readState(cluster, lease);
+      expect(expected.items.map(({ hasTtl }) => hasTtl)).toEqual([false, false, true]);
+      expect(JSON.stringify(expected.accounts)).toContain("reader");
+      const file = join(cluster.folder, "new.backup");
+      expect((await balsa(cluster.nodes, ["backup", file])).code).toBe(0);
+      const text = readFileSync(file, "latin1");
+      expect(text).toContain("k/overwritten");
+      expect(text).not.toContain("obsolete");
 
-    const version = checkOutVersion(LAST_RELEASE);
-    using _ = { [Symbol.dispose]: () => rmSync(version, { recursive: true }) };
-    await withCluster({ size: 1, version, flags: ["--restore", file] }, async (restored) => {
-      expect(await readState(restored, lease)).toEqual(expected);
-    });
-  }),
+      const version = checkOutVersion(PREVIOUS_RELEASE);
+      using _ = { [Symbol.dispose]: () => rmSync(version, { recursive: true }) };
+      await withCluster({ size: 1, version, flags: ["--restore", file] }, async (restored) => {
+        expect(await readState(restored, lease)).toEqual(expected);
+      });
+    }),
 );

@@ -7,6 +7,7 @@ import { TTL_MS } from "../../../bench/fleet/instance";
 import { createClient } from "../../../src/client";
 import { WATCH_STREAMS_MIN } from "../../../src/model/limits";
 import { projectRoot } from "../../architecture/source";
+import { PREVIOUS_RELEASE } from "../../released/releases";
 import { withCluster } from "../harness/cluster";
 import { balsa } from "../harness/command";
 import { eventually, pause } from "../harness/deadline";
@@ -15,7 +16,6 @@ import type { NodeProcess } from "../harness/node-process";
 import { sized } from "../harness/size";
 import { bash } from "../harness/wrappers";
 
-const RELEASE_0_7_0 = "b1bc7a9";
 const INSTANCES = sized(100, 3_000);
 /** The instances that use each real client. */
 const CLIENTS = sized(5, 50);
@@ -38,11 +38,11 @@ function fleetOn(nodes: readonly NodeProcess[], groups: FleetOptions["groups"]):
   });
 }
 
-test.skipIf(!hasVersion(RELEASE_0_7_0))(
+test.skipIf(!hasVersion(PREVIOUS_RELEASE))(
   "a fleet gets changes and keeps its leases through a killed leader and a rolling restart",
   async () => {
     using cleanup = new DisposableStack();
-    const release = checkOutVersion(RELEASE_0_7_0);
+    const release = checkOutVersion(PREVIOUS_RELEASE);
     cleanup.defer(() => rmSync(release, { recursive: true }));
     await withCluster({}, async (cluster) => {
       const first = await cluster.leader();

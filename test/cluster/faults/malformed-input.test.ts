@@ -30,7 +30,7 @@ import {
 import { framed, uint32 } from "../../api/grpc/frame-client";
 import { helloOf } from "../../codec/hello-fixture";
 import { foreign, messages } from "../../codec/sample-messages";
-import { RELEASES, unpack } from "../../released/releases";
+import { PREVIOUS_RELEASE, unpack } from "../../released/releases";
 import { runProgram } from "../../support/run-program";
 import { type SeededRandom, seededRandom } from "../../support/seeded-random";
 import { EVENT_MS_MAX } from "../../support/timeouts";
@@ -298,7 +298,7 @@ async function etcdDatabase(port: number): Promise<Buffer> {
 }
 
 test("damaged backups, archives, etcd snapshots, and input of import and txn", async () => {
-  using release = await unpack(RELEASES.at(-1));
+  using release = await unpack(PREVIOUS_RELEASE);
   const backup = readFileSync(join(release.folder, "backup.balsa"));
   const path = join(release.folder, "input");
   let database: Buffer;

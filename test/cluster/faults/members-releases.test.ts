@@ -1,7 +1,7 @@
 /** Changes the members of a cluster that mixes this version and the last release, under load. */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { rmSync } from "node:fs";
-import { RELEASES } from "../../released/releases";
+import { PREVIOUS_RELEASE } from "../../released/releases";
 import { sameContents } from "../harness/bulk";
 import { STEADY_LEADER, withCluster } from "../harness/cluster";
 import { checkOutVersion, hasVersion } from "../harness/earlier-version";
@@ -10,14 +10,13 @@ import { expectLinearizable } from "../harness/linearizability";
 import { underLoad } from "../harness/load";
 import { change, grow, lead, shrink, votersBy } from "../harness/members";
 
-const RELEASE = RELEASES.at(-1) ?? RELEASES[0];
 const WRITES_BETWEEN = 200;
 const flags = ["--snapshot-entries", "500", ...STEADY_LEADER];
 
-describe.skipIf(!hasVersion(RELEASE))(`a cluster mixed with ${RELEASE}`, () => {
+describe.skipIf(!hasVersion(PREVIOUS_RELEASE))(`a cluster mixed with ${PREVIOUS_RELEASE}`, () => {
   let released = "";
   beforeAll(() => {
-    released = checkOutVersion(RELEASE);
+    released = checkOutVersion(PREVIOUS_RELEASE);
   });
   afterAll(() => rmSync(released, { recursive: true, force: true }));
 

@@ -7,7 +7,7 @@ import { once } from "node:events";
 import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { createClient } from "../../../src/client";
-import { RELEASES } from "../../released/releases";
+import { PREVIOUS_RELEASE } from "../../released/releases";
 import { credentialsOf } from "../../support/certificates";
 import { EVENT_MS_MAX } from "../../support/timeouts";
 import { until } from "../../support/until";
@@ -18,7 +18,6 @@ import { createSecureCluster } from "../harness/secure-cluster";
 import { grpcClient, httpClient } from "./leaks/connections";
 import { Application } from "./procedures/application";
 
-const RELEASE = RELEASES.at(-1);
 const RETRYING = { retriesErrors: true, intervalMs: 100 };
 const TTL_SECONDS = 20;
 const WRITERS = 6;
@@ -216,9 +215,9 @@ async function restartAll(cluster, targets, version) {
   }
 }
 
-test.skipIf(!hasVersion(RELEASE))("writes, locks and watches survive", async () => {
+test.skipIf(!hasVersion(PREVIOUS_RELEASE))("writes, locks and watches survive", async () => {
   await using cleanup = new AsyncDisposableStack();
-  const released = checkOutVersion(RELEASE);
+  const released = checkOutVersion(PREVIOUS_RELEASE);
   cleanup.defer(() => rmSync(released, { recursive: true, force: true }));
   const etcdPorts = [freePort(), freePort(), freePort()];
   const cluster = createCluster(released, etcdPorts);

@@ -30,9 +30,6 @@ export interface NodeOptions {
 
 const LOG_LINES_SHOWN = 60;
 
-/** Returns the Bun of an early release. From 0.8.0 on, only a development install has this link. */
-const bunOf = (root: string): string => join(root, "node_modules/.bin/bun");
-
 /** Returns the environment without inherited settings of Balsa and of the allocator. */
 export const cleanEnvironment = (): Record<string, string | undefined> =>
   Object.fromEntries(
@@ -48,11 +45,7 @@ export const balsaCommand = (): readonly string[] => [
 ];
 
 /** Returns the `balsa` command of a checkout, which selects its Bun and the runtime's settings. */
-function commandOf(root: string): readonly string[] {
-  const launcher = join(root, "src/balsa.sh");
-  // Release 0.1.0 has no launcher.
-  return existsSync(launcher) ? [launcher] : [bunOf(root), join(root, "src/balsa.ts")];
-}
+const commandOf = (root: string): string => join(root, "src/balsa.sh");
 
 export class NodeProcess {
   private child: Bun.Subprocess | null = null;
@@ -86,7 +79,7 @@ export class NodeProcess {
     this.child = Bun.spawn(
       [
         ...wrapper,
-        ...(version === undefined ? [executable] : commandOf(version)),
+        version === undefined ? executable : commandOf(version),
         ...(this.options.command ?? ["serve"]),
         ...(this.options.isNamed ? [] : ["--id", String(id)]),
         ...(founders === null ? [] : ["--cluster", founders]),

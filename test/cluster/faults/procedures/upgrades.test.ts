@@ -1,7 +1,7 @@
 /** Rolls clusters of the last release to this one and back, on addresses that others can reach. */
 import { describe, expect } from "bun:test";
 import { rmSync, writeFileSync } from "node:fs";
-import { RELEASES } from "../../../released/releases";
+import { PREVIOUS_RELEASE } from "../../../released/releases";
 import { readPage } from "../../../support/markdown";
 import { checkOutVersion, hasVersion } from "../../harness/earlier-version";
 import { Application } from "./application";
@@ -9,12 +9,11 @@ import { createHosts } from "./hosts";
 import { apiOf, commandOf, ENDPOINTS, procedure, ready, SERVE, secure } from "./named-cluster";
 import { type Operator, section } from "./operator";
 
-const RELEASE = RELEASES.at(-1);
 /** Starts the node `name` with a `balsa` program. */
 type Start = (name: string, program: string) => void;
 
 function checkOut() {
-  const folder = checkOutVersion(RELEASE);
+  const folder = checkOutVersion(PREVIOUS_RELEASE);
   const remove = () => rmSync(folder, { recursive: true });
   return { program: `${folder}/src/balsa.sh`, [Symbol.dispose]: remove };
 }
@@ -40,7 +39,7 @@ async function rollThereAndBack(operator, application, start: Start, released: s
 const serve = (name: string, program: string) =>
   `${commandOf(name, SERVE).replace("balsa", program)} --api ${apiOf(name)}`;
 
-describe.skipIf(!hasVersion(RELEASE))("from the last release and back", () => {
+describe.skipIf(!hasVersion(PREVIOUS_RELEASE))("from the last release and back", () => {
   procedure("a secure cluster needs no step", async (operator) => {
     using released = checkOut();
     await secure(operator);
