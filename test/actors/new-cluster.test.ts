@@ -1,11 +1,10 @@
 /** Requests that arrive before a cluster has raised its command level. */
 import { expect, test } from "bun:test";
 import { textToKey } from "../../src/model/key";
-import { LEVEL_MAX } from "../../src/model/levels";
 import { leaseId, NO_LEASE } from "../../src/model/types";
 import { type Simulation, simulate } from "../../src/simulation";
-import { EarlierVersion } from "../checker/environment/earlier-version";
 import { awaited, executed, handleOf, promised } from "../support/awaited";
+import { holdLevel } from "../support/held-level";
 
 const key = textToKey("a");
 const value = { kind: "text", text: "1" } as const;
@@ -13,6 +12,11 @@ const put = { op: "put", key, value, lease: NO_LEASE, wantsPrevious: false } as 
 const txn = { compares: [], success: [put], failure: [] };
 const grant = { op: "grant", idempotencyKey: null, lease: leaseId(7), ttlMs: 60_000 } as const;
 const watched = { spans: [{ key, end: null }], from: null, wantsPrevious: false };
+const EXECUTED = [
+  { kind: "txn", changes: 1 },
+  { kind: "granted", lease: 7 },
+  { cancel: expect.any(Function) },
+];
 
 /** Sends a transaction, a grant and a watch to node 2. Returns the response or error of each. */
 function requestFromAll(sim: Simulation) {
@@ -27,45 +31,41 @@ function requestFromAll(sim: Simulation) {
 
 test("a new cluster executes requests as soon as it reaches their command level", async () => {
   const sim = simulate({ seed: "new", nodes: 3 });
-  expect(await requestFromAll(sim)).toMatchObject([
-    { kind: "txn", changes: 1 },
-    { kind: "granted", lease: 7 },
-    { cancel: expect.any(Function) },
-  ]);
+  expect(await requestFromAll(sim)).toMatchObject(EXECUTED);
 });
 
-test("a cluster with an outdated member rejects such requests and names the member", async () => {
-  const sim = simulate({ seed: "old", nodes: 3, ...new EarlierVersion(1).recipe({}) });
-  sim.set("a", "1").wait();
-  const startedAtMs = sim.nowMs;
-  const detail = "this feature needs a newer version of Balsa on node 1";
+/** A cluster with a key at level 0. Node 2 follows, and is the only one that is not held. */
+function heldCluster() {
+  for (let seed = 1; ; seed++) {
+    const sim = simulate({ seed, nodes: 3 });
+    const hold = { isOn: true };
+    holdLevel(sim.cluster, ({ id }) => hold.isOn && id !== 2);
+    const leader = sim.leader();
+    if (leader.id === 2) continue;
+    sim.set("old", "1", { on: leader }).wait();
+    sim.run(500);
+    return { hold, sim };
+  }
+}
+
+test("a follower of a held leader serves only reads, until the upgrade is finished", async () => {
+  const { sim } = heldCluster();
+  const { status } = handleOf(sim.node(2));
+  const detail = "the cluster is still at level 0; if this lasts, run balsa upgrade finish";
   const refusal = { code: "not_enabled", facts: { detail, outcome: "not_applied" } };
   expect(await requestFromAll(sim)).toMatchObject([refusal, refusal, refusal]);
-  expect(sim.nowMs - startedAtMs).toBeLessThan(200);
+  expect(status.notReadyReason()).toBe(detail);
+  expect(sim.get("old", { on: 2 }).wait()).not.toBeNull();
+  await awaited(sim, executed(sim.node(2), { kind: "finishUpgrade" }));
+  expect(await requestFromAll(sim)).toMatchObject(EXECUTED);
+  expect(status.notReadyReason()).toBeNull();
 });
 
-test.each([
-  ["an empty cluster raises its level without", false, LEVEL_MAX],
-  ["a cluster with a key holds its level for", true, 0],
-])("%s an old member that is down", (_, hasKey, level) => {
-  const earlier = new EarlierVersion(3);
-  const sim = simulate({ seed: "absent", nodes: 3, ...earlier.recipe({}) });
-  sim.leader();
-  if (hasKey) sim.set("first", "1").wait();
+test("old data accepts requests right after the start, although a member is down", async () => {
+  const { hold, sim } = heldCluster();
   for (const id of [1, 2, 3]) sim.kill(id);
-  const upgrade = (id: number) => {
-    earlier.upgrade(sim.node(id));
-    sim.boot(id);
-  };
-  upgrade(1);
-  upgrade(2);
-  sim.set("a", "1").wait();
-  sim.run(3000);
-  expect(sim.leader().running?.projection.level).toBe(level);
-
-  upgrade(3);
-  sim.run(5000);
-  const { level: finalLevel, stateHash } = sim.leader().running?.projection ?? {};
-  expect(finalLevel).toBe(LEVEL_MAX);
-  expect(sim.node(3).running?.projection.stateHash).toBe(stateHash);
+  hold.isOn = false;
+  for (const id of [1, 2]) sim.boot(id);
+  expect(await requestFromAll(sim)).toMatchObject(EXECUTED);
+  expect(sim.textAt(2, "old")).toBe("1");
 });

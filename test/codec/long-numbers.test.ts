@@ -72,12 +72,6 @@ describe("peer messages", () => {
     }
   });
 
-  test("encode 64-bit IDs as unsigned integers, which earlier versions require", () => {
-    for (const lease of LEASES.filter((id) => typeof id === "bigint")) {
-      expect(encodePeerMessage(granted(lease)).at(-9)).toBe(MARK.integer64);
-    }
-  });
-
   test("accept signed integers from earlier versions unless they are negative", () => {
     const fields = unpack(encodePeerMessage(granted(1)));
     const signed = (lease) => new Uint8Array(pack(fields.with(-1, lease)));

@@ -6,12 +6,10 @@ import { newestSegment } from "../checker/invariants/stored-log";
 import { coreOf, exemptMissingCore } from "../checker/liveness/core";
 import { addLearner } from "../checker/mutants/growing";
 import { playScript, type Stage } from "../checker/mutants/script";
+import { holdLevel } from "../support/held-level";
 import { inspect } from "../support/inspect";
 
-const play = (story: (stage: Stage) => void, recipe = {}) =>
-  playScript({ seedsMax: 1, play: story }, "excuses", recipe);
-/** A leader that raises no level appends its first write without waiting for a commit. */
-const withoutLevels = { limitsOf: () => ({ proposedLevelMax: 0 }) };
+const play = (story: (stage: Stage) => void) => playScript({ seedsMax: 1, play: story }, "excuses");
 
 /**
  * One of three founders is down while another is replaced by a fourth node. Then the third dies.
@@ -74,6 +72,8 @@ function loseLastBatch(kit: Stage["kit"], node: SimulatedNode): void {
 
 test("empty founders wait for a non-voting node's log until it is removed", () =>
   play(({ kit, run }) => {
+    // A leader that raises no level appends its first write without waiting for a commit.
+    holdLevel(run.cluster);
     const leads = ({ running }: SimulatedNode) => inspect(running)?.raft.role === "Leader";
     kit.until(() => run.cluster.nodes.some(leads));
     const first = kit.leader();
@@ -92,7 +92,7 @@ test("empty founders wait for a non-voting node's log until it is removed", () =
     expect(blank).toContain(kit.leader());
     kit.boot(first);
     kit.until(() => kit.isAgreed);
-  }, withoutLevels));
+  }));
 
 test("a founder that starts late completes no majority, and has its own exemption", () =>
   play(({ kit, run }) => {

@@ -23,7 +23,6 @@ function cluster(letters: string, overrides = {}) {
     changes: { inFlight: 0, submit: (request) => submitted.push(request) },
     raft: { configuration, context, isServing: true, route: "here", step: steps.push.bind(steps) },
     requests: { send: (to, request, rest) => sent.push({ to, ...request, ...rest }) > 0 },
-    roster: { supportsNames: true },
     view: { isConnected: (id) => /[A-Z]/.test(letters[id - 1]) },
   };
   const departures = new Departures({
@@ -114,27 +113,16 @@ describe("a stopping node", () => {
     return { ...world, notified: world.sent.splice(0).map(({ to }) => to) };
   }
 
-  test.each([
-    ["leader", ["stopNotice to 2", "depart to 3"]],
-    ["follower", ["stopNotice to 2"]],
-  ])("that is a %s sends only notices that cannot demote a voter", (role, notices) => {
-    const { departures, raft, sent, submitted } = cluster("VVVVv", { isNamed: false });
-    raft.isServing = role === "leader";
-    departures.onPeerHello({ nodeId: 2, leaderPriority: 50, readsStopNotice: true });
-    departures.onPeerHello({ nodeId: 3, leaderPriority: 50 });
-    departures.onPeerHello({ nodeId: 4 });
+  test("sends every member a notice that cannot demote a voter", () => {
+    const { departures, sent, submitted } = cluster("VVVv", { isNamed: false });
     departures.sendNotice();
-    expect(sent.map(({ to, type }) => `${type} to ${to}`)).toEqual(notices);
+    const notices = [2, 3, 4].map((to) => ({ to, type: "stopNotice" }));
+    expect(sent).toMatchObject(notices);
     expect(submitted).toEqual([]);
   });
 
   test("does not wait if no change of members could help", () => {
-    const unsupported = { roster: { supportsNames: false } };
-    const worlds = [
-      cluster("VVV"),
-      cluster("VVVV", { isNamed: false }),
-      cluster("VVVV", unsupported),
-    ];
+    const worlds = [cluster("VVV"), cluster("VVVV", { isNamed: false })];
     for (const { announce, clock, doneAtMs, sent } of worlds) {
       announce();
       expect([doneAtMs, sent, clock.pending]).toEqual([[0], [], 0]);

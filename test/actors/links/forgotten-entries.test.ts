@@ -12,7 +12,6 @@ test.each([
   ["has all that it acknowledged", 12, 9, false, false],
   ["lacks only entries that a later leader may have deleted", 8, 8, false, false],
   ["knows of its loss", 9, 0, true, false],
-  ["is of an earlier release", 9, 0, undefined, false],
 ])("a peer that %s", (_, commitIndex, lastIndex, hasLostEntries, isReported) => {
   const context = { commitIndex, leadership: { matchIndex: new Map([[nodeId(2), 9]]) } };
   const hello = helloOf(2, { lastLogIndex: logIndex(lastIndex), hasLostEntries });

@@ -2,7 +2,7 @@
 
 import { describe, expect, test } from "bun:test";
 import { Handshake, PROTOCOL_VERSION } from "../../../src/actors/links/handshake";
-import { LEVEL_MAX } from "../../../src/model/levels";
+import { LEVEL_MAX, LEVEL_MIN } from "../../../src/model/levels";
 import type { Hello } from "../../../src/model/messages";
 import {
   type Configuration,
@@ -83,11 +83,6 @@ test("a hello carries the node's identity and current log position", () => {
     sharedFlags: [],
     wallMs: 0,
     leaderPriority: 50,
-    readsHungDisk: true,
-    readsStopNotice: true,
-    readsReplaying: true,
-    readsWatchProblems: true,
-    readsMayRenew: true,
     readsLastBackup: true,
   });
   node.receive(2, appendEntries({ term: 4, prev: [2, 3], entries: [entryAt([3, 4])] }));
@@ -140,10 +135,6 @@ describe("hello validation", () => {
   test("reports the removal to an outdated version before any other refusal", () => {
     const { gate } = gateWith({ ...votersUpTo(3), removed: [{ id: nodeId(4), diskId: null }] }, 1);
     expect(gate.validateHello(helloOf(4, { levelMax: 0 }))?.code).toBe("removed");
-    expect(gate.validateHello(greeting({ levelMax: 0 }))).toEqual({
-      code: "protocol_version",
-      detail: "node 2 is too old for this cluster, which uses command level 1",
-    });
   });
 
   test("refuses a member on a different disk", () => {
@@ -180,10 +171,30 @@ describe("disk validation", () => {
   });
 });
 
+test.each([
+  ["0.12.0+4f4e4f4", LEVEL_MIN, "0.12.0+4f4e4f4"],
+  ["0.9.0", LEVEL_MIN, "0.9.0"],
+  [null, LEVEL_MIN - 1, "an early release"],
+])("a node of version %p and level %d is refused with the way out", (version, levelMax, named) => {
+  expect(gateWith(votersUpTo(3)).gate.validateHello(greeting({ levelMax, version }))).toEqual({
+    code: "protocol_version",
+    detail:
+      `node 2 runs ${named}, which is too old for node 1: upgrade all nodes to 0.13.0 first, or ` +
+      "stop them all and start the new release",
+  });
+});
+
+test.each(["0.13.0+7115b8d", "0.100.0", "1.0.0", null])("version %p is accepted", (version) => {
+  expect(gateWith(votersUpTo(3)).gate.validateHello(greeting({ version }))).toBeNull();
+});
+
 test("a node that cannot apply the commands of this cluster is refused", () => {
-  const { gate } = gateWith(votersUpTo(3), 1);
-  expect(gate.validateHello(greeting({ levelMax: 0 }))).toMatchObject({ code: "protocol_version" });
-  expect(gate.validateHello(greeting({ levelMax: 1 }))).toBeNull();
+  const { gate } = gateWith(votersUpTo(3), LEVEL_MIN + 1);
+  expect(gate.validateHello(greeting({ levelMax: LEVEL_MIN }))).toEqual({
+    code: "protocol_version",
+    detail: `node 2 is too old for this cluster, which uses command level ${LEVEL_MIN + 1}`,
+  });
+  expect(gate.validateHello(greeting({ levelMax: LEVEL_MIN + 1 }))).toBeNull();
 });
 
 // Node 4 is never a member, and node 1 is the one that decides.

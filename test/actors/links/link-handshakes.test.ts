@@ -100,7 +100,7 @@ describe("handshakes", () => {
     });
   });
 
-  test("a duplicate process is refused, unless it sends no start id", async () => {
+  test("a duplicate process is refused", async () => {
     const { clock, network, one } = await pair();
     const copy = new Node({ clock, network }, 3, [2]);
     copy.hello = helloOf(1, { startId: startId(2) });
@@ -108,11 +108,6 @@ describe("handshakes", () => {
     clock.settle();
     expect(copy.link(2)).toMatchObject({ refusal: { code: "old_incarnation" } });
     expect(one.link(2)?.state).toBe("open");
-    const earlier = new Node({ clock, network }, 4, [2]);
-    earlier.hello = helloOf(1, { startId: null });
-    await earlier.start();
-    clock.settle();
-    expect(earlier.link(2)?.state).toBe("open");
   });
 
   test("incarnations of different disks are not compared", async () => {

@@ -71,20 +71,6 @@ describe("two nodes", () => {
     expect(one.send(3, "nobody")).toBe(false);
   });
 
-  test.each([
-    [4, 8],
-    [5, 16],
-  ])("send a release of level %d at most %d MiB in a frame", async (levelMax, mebibytes) => {
-    const shared = world();
-    const [one, two] = [new Node(shared, 1, [2]), new Node(shared, 2, [1])];
-    two.hello = { ...two.hello, levelMax };
-    await Promise.all([one.start(), two.start()]);
-    shared.clock.advance(200);
-    const message = new Uint8Array(mebibytes * 1024 * 1024 + 1);
-    expect(one.links.send(nodeId(2), message)).toBe(false);
-    expect(one.links.send(nodeId(2), message.subarray(1))).toBe(true);
-  });
-
   test("flush queued messages on stop and leave no timer", async () => {
     const { clock, one, two } = await pair();
     expect(one.send(2, "last words ".repeat(2_000))).toBe(true);

@@ -3,10 +3,8 @@ import { expect, test } from "bun:test";
 import { defaultLimits } from "../../../src/actors/limits";
 import { decodePeerMessage } from "../../../src/codec/messages";
 import { textToKey } from "../../../src/model/key";
-import { HISTORY_LEVEL } from "../../../src/model/levels";
 import { NO_ACCOUNT } from "../../../src/model/types";
 import { simulate } from "../../../src/simulation";
-import { inspect } from "../../support/inspect";
 
 /** Long enough that a heartbeat cannot explain a prompt result. */
 const HEARTBEAT_MS = 2000;
@@ -156,18 +154,4 @@ test("a busy leader notifies a follower at once, but only while it has watches",
   opened.cancel();
   write(20);
   expect(counts.notifications).toBeLessThanOrEqual(4);
-});
-
-test("a follower does not report its watches while the leader may be an earlier release", () => {
-  const { sim, followers, leader, watchReports } = cluster(0, {
-    limits: { ...defaultLimits, proposedLevelMax: 0 },
-  });
-  const command = { op: "raiseLevel", idempotencyKey: null, level: HISTORY_LEVEL };
-  inspect(leader).proposals.proposeAsLeader(command, 5000, () => {});
-  sim.run(100);
-  let changes = 0;
-  watch(sim, followers[0], () => changes++);
-  transact(leader, () => {});
-  sim.until(() => changes === 1);
-  expect(watchReports).toEqual([]);
 });

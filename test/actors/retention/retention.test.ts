@@ -6,7 +6,7 @@ import { HistoryCompactor } from "../../../src/actors/retention/history-compacto
 import { LeaseGrace } from "../../../src/actors/retention/lease-grace";
 import { ResultEvictor } from "../../../src/actors/retention/result-evictor";
 import { noLeader } from "../../../src/model/errors";
-import { HISTORY_LEVEL, RESULT_EVICTION_LEVEL } from "../../../src/model/levels";
+import { LEVEL_MIN } from "../../../src/model/levels";
 import { LeaseTable } from "../../../src/store/kv/leases";
 import { FakeClock } from "../../support/fake-clock";
 
@@ -42,7 +42,7 @@ describe("the history", () => {
       // Each revision takes one second.
       revisionTimes: { revisionWrittenBy: (timeMs: number) => Math.max(0, timeMs / 1000) },
       projection: {
-        ...{ level: HISTORY_LEVEL, revision: 1, compactedRevision: 1, historyBytes: 0 },
+        ...{ level: LEVEL_MIN, revision: 1, compactedRevision: 1, historyBytes: 0 },
         // Each revision frees one byte.
         revisionThatFrees: (bytes: number) => bytes,
       },
@@ -75,7 +75,7 @@ describe("the history", () => {
 
   test.each([
     ["raft", { isServing: false }],
-    ["projection", { level: HISTORY_LEVEL - 1 }],
+    ["projection", { level: LEVEL_MIN - 1 }],
     ["projection", { isRestoring: true }],
   ])("is not compacted while the %s has %j", (part, obstacle) => {
     const world = compacting();
@@ -108,7 +108,7 @@ describe("cached results", () => {
   const evicting = () =>
     leading(ResultEvictor, {
       quota: { shouldEvictResults: true },
-      projection: { level: RESULT_EVICTION_LEVEL, hasExpiredResults: () => true },
+      projection: { level: LEVEL_MIN, hasExpiredResults: () => true },
     });
 
   test("are evicted without a pause, except after an error", () => {
@@ -121,7 +121,7 @@ describe("cached results", () => {
 
   test.each([
     ["raft", { isServing: false }],
-    ["projection", { level: RESULT_EVICTION_LEVEL - 1 }],
+    ["projection", { level: LEVEL_MIN - 1 }],
     ["projection", { hasExpiredResults: () => false }],
     ["quota", { shouldEvictResults: false }],
   ])("are kept while the %s has %p", (part, obstacle) => {

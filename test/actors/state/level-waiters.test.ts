@@ -2,11 +2,14 @@ import { expect, test } from "bun:test";
 import { Deadlines } from "../../../src/actors/runtime/deadlines";
 import { LevelWaiters } from "../../../src/actors/state/level-waiters";
 import { timedOut } from "../../../src/model/errors";
+import { LEVEL_MIN } from "../../../src/model/levels";
 import { FakeClock } from "../../support/fake-clock";
 import { describeResult } from "../waiting-world";
 
-/** A node at level 0 that has caught up, with one request that waits a second for level 4. */
-function waiting() {
+const NEXT_LEVEL = LEVEL_MIN + 1;
+
+/** A node at level 0 that has caught up, with one request that waits a second for a level. */
+function waiting(level = NEXT_LEVEL) {
   const clock = new FakeClock();
   const projection = { level: 0 };
   const oldMembers = [];
@@ -18,7 +21,7 @@ function waiting() {
     levels: { heldBackBy: () => oldMembers, heldManuallyBy: () => [] },
   });
   const ends = [];
-  waiters.wait(4, 1000, (end) => ends.push(describeResult(end)));
+  waiters.wait(level, 1000, (end) => ends.push(describeResult(end)));
   return { clock, ends, oldMembers, projection, waiters };
 }
 
@@ -27,7 +30,7 @@ test("a request continues with its remaining time as soon as the level is applie
   clock.advance(300);
   waiters.onApplied();
   expect(ends).toEqual([]);
-  projection.level = 4;
+  projection.level = NEXT_LEVEL;
   waiters.onApplied();
   expect(ends).toEqual([700]);
   clock.advance(2000);
@@ -39,6 +42,15 @@ test("a request is rejected as soon as a member turns out to be too old", () => 
   oldMembers.push(2);
   waiters.onPeerHello();
   expect(ends).toEqual(["not_enabled, not_applied"]);
+});
+
+test("a request for the lowest level keeps waiting, although a member is absent", () => {
+  const { ends, oldMembers, projection, waiters } = waiting(LEVEL_MIN);
+  oldMembers.push(2);
+  waiters.onPeerHello();
+  projection.level = LEVEL_MIN;
+  waiters.onApplied();
+  expect(ends).toEqual([1000]);
 });
 
 test("a request is rejected at its timeout", () => {
@@ -55,7 +67,7 @@ test("a request is rejected once when the node stops", () => {
 });
 
 test.each([
-  ["at its level continues without catching up", 4, null, [], 1000],
+  ["at its level continues without catching up", NEXT_LEVEL, null, [], 1000],
   ["fails if it cannot catch up", 0, timedOut("slow", null), [], "timeout, not_applied"],
   ["fails at once during a manual upgrade", 0, null, [2], "not_enabled, not_applied"],
 ])("a request %s, and ends once", (_, level, error, manual, end) => {
@@ -68,7 +80,7 @@ test.each([
     levels: { heldBackBy: () => [], heldManuallyBy: () => manual },
   });
   const ends = [];
-  waiters.wait(4, 1000, (result) => ends.push(describeResult(result)));
+  waiters.wait(NEXT_LEVEL, 1000, (result) => ends.push(describeResult(result)));
   expect(ends).toEqual([end]);
   waiters.onPeerHello();
   clock.advance(2000);

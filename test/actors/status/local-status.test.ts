@@ -45,12 +45,6 @@ test("the first condition that fails is the reason why a node is not ready", () 
   }
 });
 
-test("operators are authorized by this node as the leader, or by a leader that checks them", () => {
-  const view = { checksForwardedAdminRequests: (id) => id !== 1 && id !== 3 };
-  const authorizes = (id) => statusOver(node, { raft: ledBy(id), view }).leaderAuthorizesOperators;
-  expect([null, 1, 2, 3].map(authorizes)).toEqual([false, true, true, false]);
-});
-
 test("history, the vote, forming and the read timeout change at their exact bounds", () => {
   const hasHistory = (level) => statusOver(node, { projection: { level } }).hasHistory;
   expect([HISTORY_LEVEL - 1, HISTORY_LEVEL].map(hasHistory)).toEqual([false, true]);

@@ -1,10 +1,9 @@
-/** A cluster enables its features before its first write, unless an older member prevents it. */
+/** A cluster enables its features before its first write. */
 
 import { expect, test } from "bun:test";
 import { textToKey } from "../../../src/model/key";
 import { LEVEL_MAX } from "../../../src/model/levels";
 import { simulate } from "../../../src/simulation";
-import { EarlierVersion } from "../../checker/environment/earlier-version";
 
 const key = textToKey("first");
 
@@ -40,29 +39,4 @@ test("many first writes share one entry that raises the level", () => {
   const commands = log.read(1, Math.max(...indexes), 1e9).filter(({ kind }) => kind === "command");
   expect(commands).toHaveLength(31);
   expect(commands[0].index).toBeLessThan(Math.min(...indexes));
-});
-
-test("writes do not wait for a member of an earlier version, which stays a member", () => {
-  for (let seed = 1; seed <= 4; seed++) {
-    const sim = simulate({ seed, nodes: 3, ...new EarlierVersion(1).recipe({}) });
-    sim.set("first", "1").wait();
-    // After a restart the state looks empty until the log is applied.
-    for (const id of [1, 2, 3]) sim.kill(id);
-    for (const id of [2, 3]) sim.boot(id);
-    sim.set("first", "2", { on: 2 }).wait();
-    sim.boot(1);
-    sim.until(() => sim.textAt(1, "first") === "2");
-    expect(sim.nodes.map(({ running }) => running.projection.level)).toEqual([0, 0, 0]);
-  }
-});
-
-test("the first write after the upgrade of a single node is in the history", () => {
-  const earlier = new EarlierVersion(1);
-  const sim = simulate({ seed: "upgrade", nodes: 1, ...earlier.recipe({}) });
-  sim.set("old", "1").wait();
-  expect(sim.node(1).running.projection.level).toBe(0);
-  sim.kill(1);
-  earlier.upgrade(sim.node(1));
-  sim.boot(1);
-  expectHistory(sim, 1);
 });

@@ -3,7 +3,6 @@ import { describe, expect, test } from "bun:test";
 import { SpaceCheck } from "../../../src/actors/writes/space-check";
 import { encodeCommandWithAccount } from "../../../src/codec/commands";
 import { noLeader, outOfSpace } from "../../../src/model/errors";
-import { HISTORY_LEVEL, LEVEL_MAX } from "../../../src/model/levels";
 import { LEASES_MAX, SESSIONS_MAX } from "../../../src/model/limits";
 import { setCommand } from "../../store/kv/applied-log";
 
@@ -18,7 +17,7 @@ function leading({ disk = null, held = {}, quota = "accept", ...state } = {}) {
   const total = { leases: 0, sessions: 0, ...held };
   const projection = {
     access: { isEnabled: true, access: { accounts: [{}, {}] }, get: (id) => ({ name: id }) },
-    ...{ appliedTerm: 2, level: LEVEL_MAX, ...state },
+    ...{ appliedTerm: 2, ...state },
     holdings: { total, of: (name) => (name === LARGE ? total : { leases: 0, sessions: 0 }) },
     findEarlierResult: ({ idempotencyKey }) =>
       ({ applied: FIRST_RESULT, expired: "expired", refused: "refused" })[idempotencyKey] ?? null,
@@ -104,7 +103,6 @@ describe.each([
   test.each([
     ["without authentication", ({ access }) => Object.assign(access, { isEnabled: false })],
     ["with one account", ({ access }) => access.access.accounts.pop()],
-    ["without owners", (projection) => Object.assign(projection, { level: HISTORY_LEVEL })],
   ])("is not shared %s", (_, change) => {
     const { decide, projection } = leading({ held });
     change(projection);

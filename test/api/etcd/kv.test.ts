@@ -129,12 +129,6 @@ describe("a put", () => {
     expect(await refused({ lease: 2n ** 62n })).toBe("5 etcdserver: requested lease not found");
   });
 
-  test("waits until the cluster keeps history", async () => {
-    const { range, refusal } = testEtcd({ nodes: 3, isOld: true });
-    expect(await refusal("/etcdserverpb.KV/Put", { key: bytes("k") })).toStartWith("14 ");
-    expect((await range("k")).count).toBe(0);
-  });
-
   test("accepts at most 1.5 MiB", async () => {
     const { put, range, refusal } = testEtcd();
     const large = new Uint8Array(1.5 * 1024 * 1024 - 1).fill(255);

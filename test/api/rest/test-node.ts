@@ -16,6 +16,7 @@ import type { SimulatedNode } from "../../../src/simulation/node/node";
 import { overriding } from "../../../src/simulation/runtime/overriding";
 import type { ScheduledEvent } from "../../../src/simulation/runtime/simulated-process";
 import { executed, proposed } from "../../support/awaited";
+import { holdLevel } from "../../support/held-level";
 import { inspect } from "../../support/inspect";
 import { readRange } from "../../support/projection-reads";
 
@@ -35,8 +36,8 @@ export interface TestNodeOptions {
   readonly streams?: boolean;
   readonly clusterId?: string;
   readonly limits?: Partial<NodeLimits>;
-  /** Whether the leader behaves like the first release, which keeps the cluster at level 0. */
-  readonly isOld?: boolean;
+  /** The nodes that keep the cluster at level 0; see `holdLevel`. */
+  readonly held?: "leader" | "all";
 }
 
 /** Starts a cluster and returns node 1 once the cluster is ready. */
@@ -50,22 +51,18 @@ export function testNode(options: TestNodeOptions = {}): TestNode {
       clusterId: clusterId(options.clusterId ?? "c0ffee"),
       timing: TIMING,
       limits: { ...defaultLimits, renewalsEveryMs: 1, ...options.limits },
-      limitsOf: ({ id }) => (options.isOld && id === leaderId ? { proposedLevelMax: 0 } : {}),
       storeLimits: { ...tinyStore, segmentBytesMax: 128 * 1024, snapshotBlockBytes: 64 * 1024 },
       compaction: { snapshotIntervalMs: HOUR_MS, snapshotEntries: 100_000 },
     });
+    if (options.held) holdLevel(cluster, ({ id }) => options.held === "all" || id === leaderId);
     // A head start usually wins the election.
     cluster.node(leaderId).boot();
     cluster.runUntil(() => cluster.leader() !== null, TIMING.electionTimeoutMs);
     cluster.boot();
     cluster.runUntil(() => cluster.leader() !== null, 10_000);
     if (cluster.leader()?.id !== leaderId) continue;
-    // Simulated nodes announce the current version, so override it for the follower.
-    if (options.isOld && leaderId !== 1) {
-      inspect(cluster.first).levels.heldBackBy = () => [leaderId];
-    }
     const hasLevel = ({ running }: SimulatedNode) => running.projection.level > 0;
-    if (!options.isOld) cluster.runUntil(() => cluster.nodes.every(hasLevel), 10_000);
+    if (!options.held) cluster.runUntil(() => cluster.nodes.every(hasLevel), 10_000);
     cluster.run(2 * TIMING.heartbeatIntervalMs);
     return new TestNode(new Driver(cluster), cluster.first);
   }

@@ -109,8 +109,9 @@ function expectedOutcome({ needs }: Endpoint, { accounts, isEnabled }: Access): 
 
 /** A cluster with a learner and an unfinished upgrade, so that every sample could change it. */
 async function startCluster() {
-  const follower = testNode({ nodes: 3, limits: { proposedLevelMax: LEVEL_MAX - 1 } });
+  const follower = testNode({ nodes: 3, held: "all" });
   const leader = follower.peer(2);
+  await leader.commit({ op: "raiseLevel", level: LEVEL_MAX - 1 });
   const { peerURLs } = LEARNER;
   await testEtcd({ node: leader }).call("/etcdserverpb.Cluster/MemberAdd", {
     peerURLs,

@@ -39,6 +39,7 @@ export async function holdWithStalls(
   const client = createClient({
     endpoints: [node, ...host.random.shuffled(cluster.nodes)].map(endpointOf),
     token: ADMIN_TOKEN,
+    onEvent: () => {},
     surroundings: starvedRuntime(run, host, options.stalls),
   });
   const work: Work<void> = async (token, signal, key, lease) => {

@@ -71,7 +71,8 @@ describe("status", () => {
   });
 
   test("lists the nodes that still need an upgrade, and mentions rollback", async () => {
-    const cli = new TestCli({ nodes: 3, isOld: true });
+    const cli = new TestCli({ nodes: 3, held: "leader" });
+    inspect(cli.node.simulated).levels.heldBackBy = () => [2];
     expect((await cli.run(["status"])).out).toEndWith(
       "once these nodes are upgraded: 2.\nUntil then you can go back to the older version.\n",
     );
@@ -130,7 +131,7 @@ describe("status", () => {
 
 describe("log", () => {
   const grown = async () => {
-    const cli = new TestCli({ isOld: true });
+    const cli = new TestCli({ held: "all" });
     for (let at = 1; at < 30; at++) await cli.run(["set", `k${at}`, `${at}`]);
     return cli;
   };
@@ -153,7 +154,7 @@ describe("log", () => {
   });
 
   test("marks writes that had no effect or whose effect is unknown", async () => {
-    const cli = new TestCli({ isOld: true });
+    const cli = new TestCli({ held: "all" });
     await cli.run(["set", "a", "1"]);
     await cli.run(["set", "a", "2", "--if-revision", "999"]);
     await cli.run(["delete", "b"]);

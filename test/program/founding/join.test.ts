@@ -17,6 +17,7 @@ const voter = {
   stays_learner: false,
   healthy: true,
   last_log_index: 7,
+  version: "0.13.0",
 } as const;
 const before: View = {
   cluster_id: "c0ffee",
@@ -146,7 +147,7 @@ describe("fetching the member list over HTTP", () => {
     return { address: `127.0.0.1:${server.port}`, paths };
   };
 
-  test("accepts the member list of an earlier release, which has no versions", async () => {
+  test("returns the member list", async () => {
     const { address, paths } = answering(added);
     expect(await fetchMembers(address)).toEqual(added);
     expect(paths).toEqual(["/v1/cluster/members"]);

@@ -288,10 +288,11 @@ describe("a recovery that crashes at any operation", () => {
 });
 
 describe("the cluster ID", () => {
-  test("stays below level 6, so that earlier releases can open the data", () => {
-    const survivor = Survivor.withEntries(1).raiseLevel(5);
-    survivor.recover();
-    expect<string>(survivor.open().identity.clusterId).toBe("c");
+  test("changes for old data too", () => {
+    for (const survivor of [Survivor.withEntries(1), Survivor.withEntries(1).raiseLevel(5)]) {
+      survivor.recover();
+      expect<string>(survivor.open().identity.clusterId).not.toBe("c");
+    }
   });
 
   test("changes with every recovery, and the founding flags still match it", () => {
@@ -343,8 +344,7 @@ describe("the recovery plan", () => {
       "warning: the same applies to nodes that were added while this node was down",
       expect.stringContaining("empty nodes can form a second cluster"),
       expect.stringContaining("already recovered or restored elsewhere"),
-      "warning: below command level 6, the cluster keeps its ID, so clients cannot distinguish " +
-        "it from a second cluster of the lost nodes",
+      "the cluster gets a new ID, which running clients report once as wrong_cluster",
     ]);
   });
 

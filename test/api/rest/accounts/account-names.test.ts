@@ -8,8 +8,7 @@ import { createCryptography } from "../../../../src/platform/cryptography";
 import { UNUSUAL_NAMES } from "../../../support/account-names";
 import { credentialsOf, ours } from "../../../support/certificates";
 import { testEtcd } from "../../etcd/test-calls";
-import { codeOf, serviceOn, testService } from "../../service/test-service";
-import { testNode } from "../test-node";
+import { codeOf, testService } from "../../service/test-service";
 import { serve } from "../test-server";
 
 const NO_RIGHTS = { read: [], write: [], cluster: "none" } as const;
@@ -126,19 +125,6 @@ test("etcd's sign-in never confuses logins that differ only in where the name en
   expect(await nameOf(await signIn("a", "b:c"))).toBe("a");
   expect(await nameOf(await signIn("a:b", "c"))).toBe("a:b");
   expect(await codeOf(signIn("x", "y:z"))).toBe("unauthenticated");
-});
-
-test("a name that earlier releases refuse needs level 6", async () => {
-  const node = testNode({ nodes: 3, isOld: true });
-  const { call } = serviceOn(node.handle);
-  for (const level of [4, 5]) await node.peer(2).commit({ op: "raiseLevel", level });
-  for (const name of ["a:b", "..", "é", "x".repeat(65)]) {
-    expect(await codeOf(call(addAccount(name)))).toBe("not_enabled");
-    expect(await codeOf(call({ kind: "addRole", name }))).toBe("not_enabled");
-  }
-  expect(await codeOf(call(addAccount("Az09_.@-".repeat(8))))).toBe("ok");
-  await node.peer(2).commit({ op: "raiseLevel", level: 6 });
-  expect(await codeOf(call(addAccount("a:b")))).toBe("ok");
 });
 
 test("a displayed name is plain, or a JSON string without invisible characters", () => {

@@ -8,7 +8,7 @@ import { invalidRequest, testApi } from "../test-api";
 
 describe("GET /v1/log", () => {
   test("names the command of each entry", async () => {
-    const { node } = testApi({ isOld: true });
+    const { node } = testApi({ held: "all" });
     // The first leader records the configuration. Later ones begin with an empty entry.
     const { send } = testApi({ node: node.restart() });
     await send("PUT", "/v1/kv/name", { body: "é", headers: { "Content-Type": "text/plain" } });

@@ -9,8 +9,8 @@ describe("conditional headers", () => {
     ["POST", "/set", { body: '{"key":"k","value":"new"}' }],
   ] as const;
   for (const [method, path, requestInit] of writes) {
-    test(`${method} with If-Match uses a command that the first release supports`, async () => {
-      const { send } = testApi({ isOld: true });
+    test(`${method} with If-Match requires that revision`, async () => {
+      const { send } = testApi();
       await send("PUT", "/v1/kv/other", { body: "" });
       await send("PUT", "/v1/kv/k", { body: "old" });
       const miss = await send(method, path, { ...requestInit, headers: { "If-Match": '"1"' } });
@@ -18,8 +18,8 @@ describe("conditional headers", () => {
       const hit = await send(method, path, { ...requestInit, headers: { "If-Match": '"2"' } });
       expect(hit.status).toBe(200);
     });
-    test(`${method} with If-None-Match uses a command of the first release`, async () => {
-      const { send, node } = testApi({ isOld: true });
+    test(`${method} with If-None-Match requires an absent key`, async () => {
+      const { send, node } = testApi();
       const headers = { "If-None-Match": "*" };
       expect((await send(method, path, { ...requestInit, headers })).status).toBe(200);
       await send("PUT", "/v1/kv/k", { body: "there" });
@@ -145,17 +145,6 @@ describe("conditional headers", () => {
     expect((await send("DELETE", "/v1/kv/k", none)).json()).toMatchObject({ deleted: false });
     expect((await send("PUT", "/v1/kv/k", { body: "x", ...none })).status).toBe(200);
   });
-  test("a list of tags requires that all members support it", async () => {
-    const { send } = testApi({ nodes: 3, isOld: true });
-    const response = await send("DELETE", "/v1/kv/k", { headers: { "If-Match": "*" } });
-    expect(response.json()).toMatchObject({
-      status: 503,
-      code: "not_enabled",
-      detail: "this feature needs a newer version of Balsa on node 2",
-      outcome: "not_applied",
-    });
-  });
-
   const FORM = ": a key's mod_revision in double quotes, as in the ETag of GET /v1/kv/{key}";
   const MATCH = `If-Match must be * or 1 to 128 tags such as "42", none of them weak${FORM}`;
   const NONE = `If-None-Match must be * or 1 to 128 tags such as "42"${FORM}`;

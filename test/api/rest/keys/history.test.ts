@@ -95,10 +95,10 @@ describe("the pages of a list", () => {
     const strict = await send("GET", `/v1/kv?cursor=${cursor}&revision=3`);
     expect(strict.json()).toMatchObject(compactedAt(4));
   });
-  test("accept old-format cursors, and use that format while a member needs it", async () => {
+  test("accept old-format cursors, and use that format without history", async () => {
     const { send, list } = await begun();
     const old = Buffer.from("1a").toString("base64url");
-    expect((await (await begun({ isOld: true })).list("")).next_cursor).toBe(old);
+    expect((await (await begun({ held: "all" })).list("")).next_cursor).toBe(old);
     await send("DELETE", "/v1/kv/b");
     expect(isOf(await list(`&cursor=${old}`))).toEqual(["c", 4]);
   });

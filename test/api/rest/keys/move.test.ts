@@ -161,12 +161,6 @@ test.each([
   expect(response).toMatchObject({ status: 400, detail: expect.stringContaining(detail) });
 });
 
-test("needs level 6", async () => {
-  const { node, run } = start({ nodes: 3, isOld: true });
-  for (const level of [4, 5]) await node.peer(2).commit({ op: "raiseLevel", level });
-  expect(await run(MOVE)).toMatchObject({ code: "not_enabled" });
-});
-
 test("needs to read and write the source and the destination, and to read the lookup", async () => {
   const { add, send } = await guardedApi();
   const { headers } = await add({

@@ -1,6 +1,7 @@
 /** Keys with a TTL, through REST and as etcd's clients see them. */
 import { describe, expect, test } from "bun:test";
 import { decodeEntryCommand } from "../../../../src/codec/entries";
+import { inspect } from "../../../support/inspect";
 import { testEtcd } from "../../etcd/test-calls";
 import { guardedApi } from "../accounts/accounts";
 import { testApi, transact } from "../test-api";
@@ -88,7 +89,9 @@ describe("a key with a TTL", () => {
   test("shows its remaining time in reads, and a delete in its history", async () => {
     const { node, put, run, send } = start({ nodes: 3 });
     await put("a?ttl=5s");
-    node.run(2000);
+    // A follower learns the time from heartbeats.
+    const { time } = inspect(node.simulated);
+    while (time.timeMs < node.projection.lastTimeMs + 2000) node.run(1);
     const [listed] = (await send("GET", "/v1/kv?keys_only=true")).json().items;
     const [{ item }] = (await run({ get: "a" })).results;
     for (const { expires_in_ms } of [listed, item]) expect(expires_in_ms).toBeWithin(2900, 3001);
@@ -179,25 +182,4 @@ test("a touch makes a version with a new TTL, and skips an absent key", async ()
   expect(await get("a")).toMatchObject(touched);
   node.run(1100);
   expect(node.items.size).toBe(0);
-});
-
-test("TTLs and increments are refused until every member supports them", async () => {
-  const { node, put, run } = start({ nodes: 3, isOld: true });
-  await node.peer(2).commit({ op: "raiseLevel", level: 4 });
-  node.run(500);
-  const responses = [
-    (await put("a?ttl=1s")).json(),
-    (await put("a?keep_ttl=true")).json(),
-    await run({ touch: "a", ttl: "1s" }),
-    await run({ else: [{ increment: "a" }] }),
-  ];
-  expect(responses.map(({ code }) => code)).toEqual(Array(4).fill("not_enabled"));
-  expect((await run({ set: "a", value: 1 })).revision).toBe(1);
-
-  await node.peer(2).commit({ op: "raiseLevel", level: 5 });
-  node.run(500);
-  expect((await put("a?ttl=1s")).status).toBe(200);
-  for (const key of ["a", "k".repeat(2000)]) {
-    expect((await put(`${key}?ttl=1s&keep_ttl=true`)).json().code).toBe("not_enabled");
-  }
 });
