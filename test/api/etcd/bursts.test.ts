@@ -129,6 +129,24 @@ test.each([
   expect([statusesOf(client), forwarded.length]).toEqual([[STATUS.OK], 2]);
 });
 
+test.each([1, 3])("on %i nodes, a renewal overtakes the writes that wait", async (nodes) => {
+  const made = bursting({ batchCommandsMax: 1 }, undefined, nodes);
+  await made.call("/etcdserverpb.Lease/LeaseGrant", { ID: 7n, TTL: 60 });
+  using applied = spyOn(inspect(made.node.cluster.leader()).proposals, "onEntryApplied");
+  const client = made.connect();
+  const resume = made.node.freeze();
+  times(20, () => client.call("KV/Put", put()));
+  await made.exchange(3);
+  client.call("Lease/LeaseKeepAlive", encode("LeaseKeepAliveRequest", { ID: 7n }));
+  await made.exchange(3);
+  resume();
+  await made.finish(client);
+  expect(applied.mock.calls.findIndex(([, result]) => result?.kind === "renewed")).toBeWithin(
+    0,
+    10,
+  );
+});
+
 test("a follower reports at once that an account has used up its share of the leases", async () => {
   const made = bursting({}, undefined, 3);
   const fields = { token: await made.enableAuth({ other: {} }) };
