@@ -10,7 +10,7 @@ import {
   resultMismatch,
 } from "../../model/errors";
 import type { TxnRefusal } from "../../model/txn";
-import type { Revision } from "../../model/types";
+import type { LeaseId, Revision } from "../../model/types";
 
 type ResultOf<Kind extends CommandResult["kind"]> = Extract<CommandResult, { kind: Kind }>;
 
@@ -107,3 +107,6 @@ function errorForReason(reason: TxnRefusal): RequestError {
       return refused("key_not_found", "an operation keeps the value or lease of an absent key");
   }
 }
+
+export const leaseNotFound = (id: LeaseId) =>
+  refused("lease_not_found", `there is no lease ${id}; it may have expired`);

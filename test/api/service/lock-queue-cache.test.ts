@@ -1,9 +1,6 @@
 /** When a node keeps a lock's queue in memory, and when it must read the queue again. */
 import { expect, test } from "bun:test";
-import {
-  CACHED_LENGTH_MIN,
-  currentLockQueue,
-} from "../../../src/api/service/handlers/lock-queue-cache";
+import { CACHED_LENGTH_MIN, currentLockQueue } from "../../../src/api/service/locks/queue-cache";
 import { forbidden, noLeader } from "../../../src/model/errors";
 import { FakeClock } from "../../support/fake-clock";
 

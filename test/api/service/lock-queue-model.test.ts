@@ -1,6 +1,6 @@
 /** Compares the linked list of a lock's queue with a sorted array, under random changes. */
 import { expect, test } from "bun:test";
-import { LockQueue, toLockEntry } from "../../../src/api/service/handlers/lock-queue";
+import { LockQueue, toLockEntry } from "../../../src/api/service/locks/queue";
 import { seededRandom } from "../../support/seeded-random";
 
 const { below, pick } = seededRandom("lock queue");

@@ -1,8 +1,8 @@
 /** Long lock queues, which a node keeps in memory instead of reading them for each request. */
 import { expect, spyOn, test } from "bun:test";
 import { Caller } from "../../../src/api/service/caller";
-import { LockQueue } from "../../../src/api/service/handlers/lock-queue";
-import { CACHED_LENGTH_MIN } from "../../../src/api/service/handlers/lock-queue-cache";
+import { LockQueue } from "../../../src/api/service/locks/queue";
+import { CACHED_LENGTH_MIN } from "../../../src/api/service/locks/queue-cache";
 import { forbidden } from "../../../src/model/errors";
 import { until } from "../../support/until";
 import { codeOf, testService, text } from "./test-service";

@@ -1,4 +1,4 @@
-import { LockAttempt } from "../../../src/api/service/handlers/lock-attempt";
+import { LockAttempt } from "../../../src/api/service/locks/attempt";
 import { HISTORY_LEVEL } from "../../../src/model/levels";
 import { endpointOf } from "../../../src/simulation/clients/client-network";
 import { LOCKS, PROGRESS } from "../check-names";

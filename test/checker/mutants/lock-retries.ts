@@ -1,5 +1,5 @@
 /** Bugs by which a lock request on a paused node releases the lock that its retry holds. */
-import { LockAttempt } from "../../../src/api/service/handlers/lock-attempt";
+import { LockAttempt } from "../../../src/api/service/locks/attempt";
 import { HISTORY_LEVEL } from "../../../src/model/levels";
 import { endpointOf } from "../../../src/simulation/clients/client-network";
 import type { SimulatedNode } from "../../../src/simulation/node/node";

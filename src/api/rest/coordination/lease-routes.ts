@@ -6,7 +6,7 @@ import { LEASE_KEYS_SHOWN, LEASES_ITEMS_MAX } from "../../../model/limits";
 import type { ResponseOf } from "../../../model/request";
 import type { GrantedLease } from "../../../model/service-request";
 import { type LeaseId, NO_LEASE } from "../../../model/types";
-import { leaseNotFound } from "../../service/handlers/leases";
+import { leaseNotFound } from "../../service/rejections";
 import type { Service } from "../../service/service";
 import { readJsonBody } from "../http/bodies";
 import type { Replies } from "../http/replies";

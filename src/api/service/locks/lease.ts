@@ -23,8 +23,8 @@ import { RETIRED_TTL_MS } from "../../../model/lease";
 import type { LockRequest } from "../../../model/service-request";
 import { type LeaseId, NO_LEASE } from "../../../model/types";
 import type { Caller } from "../caller";
-import { leaseNotFound } from "./leases";
-import { isFinalLockError } from "./lock-errors";
+import { leaseNotFound } from "../rejections";
+import { isFinalLockError } from "./errors";
 
 export class LockLease {
   readonly #caller: Caller;

@@ -12,9 +12,9 @@ import type { Operation } from "../../../model/txn";
 import { type Key, leaseId, NO_LEASE, type Revision, revision } from "../../../model/types";
 import type { WatchSink } from "../../../model/watch";
 import type { Caller, Handlers } from "../caller";
-import { acquireLock } from "./lock-attempt";
-import { readLockEntries, spanOfLock, toLockEntry, writeEntry } from "./lock-queue";
-import { currentLockQueue } from "./lock-queue-cache";
+import { acquireLock } from "./attempt";
+import { readLockEntries, spanOfLock, toLockEntry, writeEntry } from "./queue";
+import { currentLockQueue } from "./queue-cache";
 
 export const lockHandlers: Handlers<
   "lock" | "lockQueue" | "unlock" | "unlockKey" | "proclaim" | "observe"

@@ -7,7 +7,7 @@ import { type Key, type Revision, revision } from "../../../model/types";
 import type { Watch, WatchMessage } from "../../../model/watch";
 import type { Caller, Environment } from "../caller";
 import { sleep } from "../sleep";
-import { type LockQueue, readLockQueue, spanOfLock } from "./lock-queue";
+import { type LockQueue, readLockQueue, spanOfLock } from "./queue";
 
 /** A shorter queue is cheap to read, and not worth a watch. */
 export const CACHED_LENGTH_MIN = 16;

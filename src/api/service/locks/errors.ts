@@ -3,7 +3,7 @@ import { assert } from "../../../base/assert";
 import { RequestError, refused } from "../../../model/errors";
 import { textOfKey } from "../../../model/key";
 import type { LockEntry } from "../../../model/service-request";
-import type { LockQueue } from "./lock-queue";
+import type { LockQueue } from "./queue";
 
 /** Whether a retry cannot fix the error. */
 export const isFinalLockError = (error: unknown): boolean =>

@@ -1,5 +1,5 @@
 /**
- * The transactions with which a lock request (`lock-attempt.ts`) changes its entry. An entry is the
+ * The transactions with which a lock request (`attempt.ts`) changes its entry. An entry is the
  * key `NAME/LEASE`, and its create revision is its fencing token. The entries of one name form the
  * lock's queue, in which the oldest holds the lock:
  *
@@ -12,7 +12,7 @@
 import type { LockEntry, LockRequest } from "../../../model/service-request";
 import type { Compare, Operation, Txn } from "../../../model/txn";
 import { type Key, type LeaseId, NO_LEASE, type Revision } from "../../../model/types";
-import { spanOfLock } from "./lock-queue";
+import { spanOfLock } from "./queue";
 
 const equals = (key: Key, target: Compare["target"], operand: Compare["operand"]): Compare => ({
   key,

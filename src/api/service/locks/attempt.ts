@@ -25,12 +25,12 @@ import { type Key, type Revision, revision } from "../../../model/types";
 import type { Caller } from "../caller";
 import { sleep } from "../sleep";
 import { assertKeySize } from "../validation";
-import { blockedBy, leaseEnded, lockUnavailable, withUnknownOutcome } from "./lock-errors";
-import { LockLease } from "./lock-lease";
-import { type EntryRead, type LockQueue, readEntry, writeEntry } from "./lock-queue";
-import { currentLockQueue } from "./lock-queue-cache";
-import { createTxn, deleteUnchangedTxn, deleteWaitingTxn, rewriteTxn } from "./lock-txns";
-import { addWaiter, hasWaiters } from "./lock-waiters";
+import { blockedBy, leaseEnded, lockUnavailable, withUnknownOutcome } from "./errors";
+import { LockLease } from "./lease";
+import { type EntryRead, type LockQueue, readEntry, writeEntry } from "./queue";
+import { currentLockQueue } from "./queue-cache";
+import { createTxn, deleteUnchangedTxn, deleteWaitingTxn, rewriteTxn } from "./txns";
+import { addWaiter, hasWaiters } from "./waiters";
 
 /** Throws `lock_held`, `lease_not_found`, or the errors of a write. */
 export async function acquireLock(caller: Caller, request: LockRequest): Promise<HeldLock> {
