@@ -2,7 +2,7 @@
  * The stored forms of a transaction from `setTxn` or `deleteTxn`. They are fixed: the fingerprint
  * of a command covers its form, and a retry may pass through a node of another release.
  *
- * One that works at level 0 is a short command (`commands.ts`). Any other is a transaction that
+ * One with a `BaseCondition` is a short command (`commands.ts`). Any other is a transaction that
  * reads the key's metadata and then has one nested transaction for each alternative. A large write
  * has only one, which negates the alternatives and writes in its `failure` branch.
  */

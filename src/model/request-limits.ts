@@ -33,7 +33,7 @@ export const httpValueBytesMax = ({ requestBytesMax }: RequestLimits): number =>
 
 /**
  * Marks a transaction of `balsa import` or `balsa rollback`, whose values a node has stored before.
- * See `api/rest/keys/stored-values.ts`. Nodes of earlier releases ignore it.
+ * See `api/rest/keys/stored-values.ts`.
  */
 export const STORED_VALUES_HEADER = "x-balsa-stored-values";
 

@@ -14,8 +14,8 @@ export type Comparison = Pick<Compare, "target" | "relation" | "operand">;
 export type Precondition = readonly (readonly Comparison[])[];
 
 /**
- * Up to this total size, each alternative repeats the write, as it does in all earlier releases. A
- * retry through one of their nodes then has the same fingerprint. This value must never change.
+ * Up to this total size, each alternative repeats the write. This value must never change, because
+ * it determines the fingerprints of stored idempotent results.
  */
 export const REPEATED_WRITE_BYTES_MAX = 64 * 1024;
 
@@ -98,10 +98,10 @@ export function findSingleWrite(txn: Txn): PutOperation | DeleteOperation | null
   return write?.op === "put" || write?.op === "delete" ? write : null;
 }
 
-/** The conditions that level 0 has: none, an absent key, or the key's exact revision. */
+/** The conditions of a short command: none, an absent key, or the key's exact revision. */
 export type BaseCondition = null | "absent" | Revision;
 
-/** The condition of a transaction that works at level 0; undefined if it needs a higher level. */
+/** The condition of a transaction that can be stored as a short command; otherwise undefined. */
 export function toBaseCondition(txn: Txn): BaseCondition | undefined {
   const { compares, isSingleKey, success } = txn;
   const write = success[0];
@@ -120,7 +120,7 @@ export function toBaseCondition(txn: Txn): BaseCondition | undefined {
   return isExact ? (first.operand as Revision) : undefined;
 }
 
-/** Whether the write of a single key exceeds the fixed limits of earlier releases. */
+/** Whether the write of a single key is too large for a short command. This must never change. */
 export function isLargeWrite(write: { readonly key: Key; readonly value?: Value | null }): boolean {
   const { key, value = null } = write;
   if (key.length > SHORT_KEY_BYTES_MAX) return true;

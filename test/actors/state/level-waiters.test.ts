@@ -9,7 +9,7 @@ import { describeResult } from "../waiting-world";
 const NEXT_LEVEL = LEVEL_MIN + 1;
 
 /** A node at level 0 that has caught up, with one request that waits a second for a level. */
-function waiting(level = NEXT_LEVEL) {
+function waiting(level = NEXT_LEVEL, catchUp = (_, done) => done(null)) {
   const clock = new FakeClock();
   const projection = { level: 0 };
   const oldMembers = [];
@@ -17,7 +17,7 @@ function waiting(level = NEXT_LEVEL) {
     clock,
     deadlines: new Deadlines(clock),
     projection,
-    reader: { catchUp: (_, done) => done(null) },
+    reader: { catchUp },
     levels: { heldBackBy: () => oldMembers, heldManuallyBy: () => [] },
   });
   const ends = [];
@@ -50,6 +50,19 @@ test("a request for the lowest level keeps waiting, although a member is absent"
   waiters.onPeerHello();
   projection.level = LEVEL_MIN;
   waiters.onApplied();
+  expect(ends).toEqual([1000]);
+});
+
+test("a request continues when a replay reaches the level, before the node has caught up", () => {
+  const reads = [];
+  const { ends, oldMembers, projection, waiters } = waiting(NEXT_LEVEL, (_, end) =>
+    reads.push(end),
+  );
+  oldMembers.push(2);
+  waiters.onPeerHello();
+  projection.level = NEXT_LEVEL;
+  waiters.onApplied();
+  reads[0](timedOut("slow", null));
   expect(ends).toEqual([1000]);
 });
 

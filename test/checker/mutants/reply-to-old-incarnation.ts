@@ -46,6 +46,8 @@ export const replyToEarlierProcess: Mutant = {
       kit.run(1000);
       const [forwarder] = kit.others(leader);
       if (forwarder === undefined) throw new Error("three nodes");
+      // It then knows the level at its next start, so the write is its first request.
+      kit.takeSnapshot(forwarder).wait();
       for (const node of kit.nodes) node.disk.syncDelayMs = () => SLOW_SYNC_MS;
       write(forwarder, "before it died");
       kit.run(SLOW_SYNC_MS / 3);

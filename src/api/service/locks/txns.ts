@@ -32,8 +32,8 @@ const deleteIf = (key: Key, compares: readonly Compare[]): Txn => ({
 const HAS_NO_LEASED_KEYS = { target: "lease", operand: NO_LEASE } as const;
 
 /**
- * The stricter test of earlier releases. A transaction with an idempotency key must keep it, or a
- * retry during an upgrade fails with `idempotency_mismatch`. A false "not empty" is harmless,
+ * A stricter test. A transaction with an idempotency key must keep it, or its fingerprint differs
+ * from that of its stored result, and a retry fails. A false "not empty" is harmless,
  * because only a request with `waitMs > 0` uses the key here. It puts its entry whether or not the
  * queue is empty, and then reads the queue.
  */
