@@ -46,14 +46,18 @@ export const replyToEarlierProcess: Mutant = {
       kit.run(1000);
       const [forwarder] = kit.others(leader);
       if (forwarder === undefined) throw new Error("three nodes");
-      // It then knows the level at its next start, so the write is its first request.
+      const restart = () => {
+        kit.kill(forwarder);
+        kit.boot(forwarder);
+        kit.until(() => inspect(forwarder)?.raft.roleStatus.leaderId === leader.id);
+      };
+      // It starts with the cluster's level, so a write is the first request of each process.
       kit.takeSnapshot(forwarder).wait();
+      restart();
       for (const node of kit.nodes) node.disk.syncDelayMs = () => SLOW_SYNC_MS;
       write(forwarder, "before it died");
       kit.run(SLOW_SYNC_MS / 3);
-      kit.kill(forwarder);
-      kit.boot(forwarder);
-      kit.until(() => inspect(forwarder)?.raft.roleStatus.leaderId === leader.id);
+      restart();
       write(forwarder, "after it came back");
       kit.run(SLOW_SYNC_MS * 5);
       for (const node of kit.nodes) run.useOwnDisk(node);
