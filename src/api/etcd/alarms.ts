@@ -46,7 +46,7 @@ async function change(request: Message<"AlarmRequest">, call: Call): Promise<rea
   const alarm = { kind, member: Number(memberID) };
   const isActive = action === "ACTIVATE";
   const wasActive = call.service.node.status.alarms.some((one) => isSameAlarm(one, alarm));
-  // This keeps `etcdctl alarm disarm` working in a cluster whose level has no alarms.
+  // `etcdctl alarm disarm` also names the alarm of a full disk, which is not in the log.
   if (!isActive && !wasActive) return [];
   if (!Number.isSafeInteger(alarm.member)) throw etcdError("memberNotFound");
   await call.send({
