@@ -26,7 +26,7 @@ export const overlappingRoundConfirmed: Mutant = {
   // A follower starts a second round after a write, while its first read index is still delayed.
   script: {
     setup: { limits: { fullRoundReads: 1 } },
-    seedsMax: 1,
+    seedsMax: 10,
     play({ kit, read, run, write }) {
       const leader = kit.leader();
       kit.run(1000);
