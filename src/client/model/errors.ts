@@ -13,7 +13,7 @@ type ClientOnlyErrorCode =
   /** The request was sent, but the connection was lost or timed out. */
   | "no_answer"
   /**
-   * The response came from a server other than Balsa, or from an incompatible newer release. The
+   * The response came from a server other than Balsa, or from an incompatible release. The
    * message describes what was received.
    */
   | "unexpected_answer"

@@ -179,8 +179,8 @@ test.each([
   expect(gateWith(votersUpTo(3)).gate.validateHello(greeting({ levelMax, version }))).toEqual({
     code: "protocol_version",
     detail:
-      `node 2 runs ${named}, which is too old for node 1: upgrade all nodes to 0.13.0 first, or ` +
-      "stop them all and start the new release",
+      `node 2 runs ${named}, which is too old for node 1: upgrade it to 0.13.0 first, or stop ` +
+      "all nodes of its release and start them with the new one",
   });
 });
 
