@@ -108,6 +108,9 @@ async function withNodes(
   }));
   try {
     cluster.start();
+    // Another process may have taken a port, and must get no request.
+    const isServing = () => cluster.nodes.every((node) => node.log().includes(" serving ")) || null;
+    await eventually("the nodes to listen", EVENT_MS_MAX, isServing);
     for (const { send } of nodes) {
       await eventually("the node to be ready", EVENT_MS_MAX, async () =>
         (await send({ path: "/readyz" })).ok ? true : null,
