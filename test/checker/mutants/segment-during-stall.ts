@@ -8,6 +8,7 @@ export const segmentDuringStall: Mutant = {
   bug: "A new segment starts during a stalled sync, and its blocking syncs freeze the node.",
   source: "Balsa 0.7.0",
   caughtBy: [SEGMENT_POSTPONED],
+  firstSeed: 38,
   patches: (countCall) => [
     replace<() => number>(GroupCommit.prototype, "pendingMs", () => () => {
       countCall();
