@@ -225,6 +225,8 @@ export const accountMutants: readonly Mutant[] = [
     script: {
       seedsMax: 1,
       play(stage) {
+        // The cache from the node's start must expire, or the first change fails.
+        stage.kit.run(REMEMBERED_MS + 1);
         allow(stage, ALL);
         stage.kit.run(REMEMBERED_MS);
         allow(stage, null);
