@@ -67,9 +67,10 @@ beforeAll(() => {
 });
 
 test("every part that has a hook is in the list of modules, once", () => {
-  const { modules, ...others } = parts;
+  // The node itself starts and stops its transport.
+  const { modules, transport: _, ...others } = parts;
   const unlisted = Object.entries(others)
-    .filter(([, part]) => part !== null && HOOKS.some((hook) => hook in part))
+    .filter(([, part]) => part instanceof Object && HOOKS.some((hook) => hook in part))
     .filter(([, part]) => !modules.includes(part));
   expect(unlisted.map(([name]) => name)).toEqual([]);
   expect(new Set(modules).size).toBe(modules.length);

@@ -87,6 +87,7 @@ describe.each([
       const files = rig.disk.mount(rig.clock);
       return recover(files, command, {
         wallMs: 1,
+        randomHex: "abcdef012345",
         probe: async () => null,
         print: (line) => events.push(line),
       });

@@ -167,7 +167,7 @@ test("matches the reference model, also after a snapshot", () => {
         return answer;
       },
     });
-    log.command({ op: "raiseLevel", idempotencyKey: null, level: 4 });
+    log.command({ op: "raiseLevel", idempotencyKey: null, level: 6 });
     const ids = [7];
     for (let step = 0; step < 200; step++) {
       log.timeMs += below(900);
