@@ -340,6 +340,8 @@ describe.each(Object.keys(WAYS))("%s", (name) => {
 
     const takesKey = FORMS[frontEnd] !== "etcd" && kind !== "revoke";
     const canRetry = takesKey && ["txn", "lock"].includes(kind);
+    /** The first retry of a lock rewrites its entry, so that no earlier attempt can withdraw it. */
+    const rewrites = canRetry && kind === "lock" ? 1 : 0;
 
     /** Expects one result from the response, the metrics and the audit log. */
     async function expectResult(world, account, result, idempotencyKey?: string) {
@@ -385,9 +387,9 @@ describe.each(Object.keys(WAYS))("%s", (name) => {
           await whileFull(world, fill, refused);
         }
         await expectResult(world, "ann", "ok", key);
-        for (const fill of canRetry ? refusing : []) {
+        for (const [at, fill] of canRetry ? refusing.entries() : []) {
           await whileFull(world, fill, async () => {
-            const { revision } = world.node.projection;
+            const revision = world.node.projection.revision + (at === 0 ? rewrites : 0);
             expect([await retry(world), world.node.projection.revision]).toEqual(["ok", revision]);
           });
         }
@@ -408,7 +410,8 @@ describe.each(Object.keys(WAYS))("%s", (name) => {
       if (canRetry) {
         expect(await send(world, sender)).toBe("ok");
       }
-      expect([world.changes(), node.projection.revision]).toEqual([way.changes, revision + 1]);
+      const writes = node.projection.revision - revision;
+      expect([world.changes(), writes]).toEqual([way.changes, 1 + rewrites]);
     });
   });
 });
