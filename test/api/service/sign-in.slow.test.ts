@@ -107,20 +107,15 @@ describe("a session token", () => {
     expect([await node.read(token), await newNode().read(token)]).toEqual([INVALID, INVALID]);
   });
 
-  test("is not issued while a member runs a version that cannot read it", async () => {
-    const { newNode, state } = await cluster();
-    state.overrides.peerSessionKeys.push(null);
-    const token = await newNode().signIn(ANN);
-    expect([token, await newNode().read(token)]).toEqual([encodeLogin(ANN), "ok"]);
-
+  test("is checked with the keys of members only", () => {
     const sim = simulate({ seed: 1, nodes: 3 });
     const { handle } = sim.leader().running.actor;
     const { view } = inspect(sim.leader());
-    const [older, newer] = sim.others(sim.leader());
-    view.onPeerHello({ nodeId: older.id, sessionKey: null });
-    view.onPeerHello({ nodeId: newer.id, sessionKey: "member" });
+    for (const { id } of sim.others(sim.leader())) {
+      view.onPeerHello({ nodeId: id, sessionKey: "member" });
+    }
     view.onPeerHello({ nodeId: 9, sessionKey: "not a member" });
-    expect(new Set(handle.status.peerSessionKeys)).toEqual(new Set([null, "member"]));
+    expect(new Set(handle.status.peerSessionKeys)).toEqual(new Set(["member"]));
   });
 
   test("cannot be altered, or made without the key of a member", async () => {

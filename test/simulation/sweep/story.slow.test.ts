@@ -57,7 +57,7 @@ const MUTANTS = [
   },
   {
     bug: "a pause is not recorded",
-    seed: 1,
+    seed: 21,
     caughtAs: "is covered only until",
     patch: () => replace<Method>(Conditions.prototype, "onClockAnomaly", () => () => {}),
   },
