@@ -142,7 +142,7 @@ export class RateLimitCall {
    * Counts in a window of this call's length, within the `longer` one. Its keys are named after the
    * counter's `create_revision`, so deleting the counter resets them too. The first such window
    * inherits the whole count, because all of those calls may have been recent. The second key
-   * outlasts it, and so tells it from the later ones.
+   * outlasts it, which distinguishes it from the later windows.
    */
   private async countInShorterWindow(counter: KeyValue, longer: Window): Promise<Window> {
     const { key, ttl } = this;

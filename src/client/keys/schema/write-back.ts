@@ -56,12 +56,12 @@ export class WriteBack {
     return this.doubt !== null || mayHaveSpreads(this.reading, this.origins);
   }
 
-  /** Returns the value to store, which has only these of the fields that the schema has added. */
+  /** Returns the value to store. It omits the fields that the schema added, except `added`. */
   build(added: readonly Unchanged[] = []): unknown {
     const kept = new Set(added.map(({ difference }) => difference));
     const build = (node: ResultNode): Container => {
       const { children, value } = node;
-      // The copy has all that `storable` would refuse in the original.
+      // Symbols and extra members are copied too, so that `storable` still refuses them.
       const copy = Array.isArray(value) ? value.slice() : {};
       for (const name of Reflect.ownKeys({ ...value }))
         define(copy, name, Reflect.get(value, name));
@@ -133,7 +133,7 @@ export class WriteBack {
 }
 
 function isUnchanged(field: unknown, { kind, read, text }: Difference): boolean {
-  // A function that sets the time can get the very millisecond that a default has got.
+  // A time that the function sets can equal a default time to the millisecond.
   if (kind === "added" && typeTag(read) === "Date" && field !== read) return false;
   return kind !== "hidden" && hasText(field, text);
 }
