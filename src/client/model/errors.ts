@@ -61,6 +61,8 @@ interface FactsByCode {
   readonly lock_held: { readonly holder?: string; readonly token?: number };
   /** The oldest revision that can still be read. */
   readonly compacted: { readonly compactedRevision?: number };
+  /** The memory quota in bytes. It is missing if full disks or an alarm are the cause. */
+  readonly out_of_space: { readonly limit?: number };
   /** The validation failures. */
   readonly invalid_value: { readonly issues: readonly SchemaIssue[] };
   /**

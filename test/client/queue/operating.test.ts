@@ -228,6 +228,20 @@ test("a pause counts the workers of 0.13.0, but not one that has joined at a ful
   expect(settle(queue.status()).workers.map(({ isCurrent }) => isCurrent)).toEqual([false, true]);
 });
 
+test("a worker waits for full disks instead of giving up a result", () => {
+  using stage = startStage();
+  const { cluster, queue, settle, spawn } = stage;
+  let isFull = true;
+  const intercept: Intercept = (body) =>
+    isFull && body.includes("completedAtMs") ? refusal("out_of_space", 507) : null;
+  settle(queue.add(1, { id: "a" }));
+  settle(spawn({ intercept }).queue.work(() => 42, { keepMs: 600_000 }));
+  cluster.run(5000);
+  expect(settle(queue.counts())).toMatchObject({ active: 1 });
+  isFull = false;
+  expect(settle(queue.result("a"))).toMatchObject({ state: "completed", result: 42, attempts: 1 });
+});
+
 test("a resume does not overtake an earlier pause", () => {
   using stage = startStage();
   const { queue, settle } = stage;
