@@ -21,9 +21,10 @@ export interface ByteSlice {
 
 /**
  * A value that `ByteWriter.value` encodes as msgpack. A number must be an integer from 0 to 2^53 -
- * 1, or a `bigint` up to 2^64 - 1.
+ * 1, or a `bigint` up to 2^64 - 1. A key is encoded as its bytes.
  */
-export type Field = number | bigint | string | boolean | null | Uint8Array | readonly Field[];
+export type Field =
+  number | bigint | string | boolean | null | Uint8Array | { readonly key: Key } | readonly Field[];
 
 /** msgpack type markers. For `bytes`, `integer` and `text`, add 1 for 16 bits and 2 for 32 bits. */
 export const MARK = {
@@ -139,7 +140,8 @@ export class ByteWriter {
   /** Writes a key's bytes without a length prefix. */
   key(key: Key): this {
     const start = this.#extend(key.length);
-    for (let at = 0; at < key.length; at++) this.#bytes[start + at] = key.charCodeAt(at);
+    const bytes = this.#bytes;
+    for (let at = 0; at < key.length; at++) bytes[start + at] = key.charCodeAt(at);
     return this;
   }
 
@@ -218,6 +220,7 @@ export class ByteWriter {
     if (typeof value === "string") return this.text(value);
     if (typeof value === "boolean") return this.boolean(value);
     if (value instanceof Uint8Array) return this.bytesField(value);
+    if ("key" in value) return this.#sized(MARK.bytes, value.key.length).key(value.key);
     this.list(value.length);
     for (const item of value) this.value(item);
     return this;

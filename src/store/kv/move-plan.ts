@@ -15,6 +15,7 @@
  * needs no list of keys: a node that computes the results repeats the selection on the history.
  */
 
+import { compareBytes } from "../../base/bytes";
 import type { Sliced } from "../../base/sliced";
 import { KEY_BYTES_MAX, MOVE_BYTES_MAX, MOVE_SKIPS_MAX } from "../../model/limits";
 import { isDelete, isKeyWrite } from "../../model/operation-kinds";
@@ -114,7 +115,7 @@ export class MovePlanner {
     // Attaching a key to a lease needs rights to that lease, which a move does not check.
     if (source === null || source.lease !== NO_LEASE) return null;
     const present = source.bytes.subarray(source.valueStart, source.valueEnd);
-    if (where !== null && !isSame(present, where)) return null;
+    if (where !== null && compareBytes(present, where) !== 0) return null;
     const bytes = from.length + to.length + (newValueBytes ?? present.length);
     if (lookup === null) return bytes;
     const found = this.#written.has(lookup) ? null : this.#read(lookup);
@@ -136,9 +137,6 @@ export class MovePlanner {
     return openLive(this.#state, versionAt(this.#state, key, id, this.#before));
   }
 }
-
-const isSame = (left: Uint8Array, right: Uint8Array): boolean =>
-  left.length === right.length && left.every((byte, at) => byte === right[at]);
 
 /** Returns null if the key has too few segments, or if its new name is not a valid key. */
 function nameMove({ lookup, prefixLength, strip, to }: MoveOperation, from: Key): KeyMove | null {
