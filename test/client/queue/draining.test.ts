@@ -101,6 +101,22 @@ test("several workers in a backlog rarely list its head", () => {
   expect(moves.filter((body) => body.includes('"list"')).length).toBeLessThan(moves.length / 2);
 });
 
+test("a single worker rarely lists the head, and keeps the order of ready and due jobs", () => {
+  using stage = startStage();
+  const ids = range(120).map(String);
+  for (const [at, id] of ids.entries()) {
+    stage.settle(stage.queue.add(0, { id, delayMs: at % 50 === 45 ? 1 : 0 }));
+    stage.cluster.run(2);
+  }
+  const started: string[] = [];
+  const queue = busyEarly(stage.spawn().client).queue("q");
+  stage.settle(queue.work(({ id }) => started.push(id)));
+  stage.until(() => started.length === ids.length);
+  expect(started).toEqual(ids);
+  const moves = stage.requests.filter((body) => body.includes('"move"'));
+  expect(moves.filter((body) => body.includes('"list"')).length).toBeLessThan(moves.length / 2);
+});
+
 test("several workers in a backlog let an urgent job overtake it", () => {
   using stage = startStage();
   const add = (at: number) => at === 20 && void stage.queue.add(0, { id: "urgent" });

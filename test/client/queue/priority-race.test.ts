@@ -79,7 +79,7 @@ test.each([0, 200])("a retry after %d ms precedes jobs with a higher number", (b
 });
 
 test.each([1, 3])(
-  "an urgent job that a handler adds runs next, at concurrency %d",
+  "an urgent job that a handler adds gets one of the next %d slots",
   (concurrency) => {
     using stage = startStage();
     stage.settle(stage.queue.addMany(Array(12).fill({ priority: 5, value: "bulk" })));
@@ -93,6 +93,26 @@ test.each([1, 3])(
     };
     stage.settle(queue.work(handler, { concurrency }));
     stage.until(() => started.length === 13);
-    expect(started).toEqual(Array(12).fill("bulk 1").toSpliced(concurrency, 0, "urgent 1"));
+    expect(started).toEqual(
+      Array(12)
+        .fill("bulk 1")
+        .toSpliced(2 * concurrency - 1, 0, "urgent 1"),
+    );
   },
 );
+
+test("an urgent job displaces no claim while a slot is free", () => {
+  using stage = startStage();
+  stage.settle(stage.queue.addMany(Array(2).fill({ priority: 5, value: "bulk" })));
+  let adding: Promise<unknown> | undefined;
+  const intercept: Intercept = (body, send) => {
+    if (adding || !body.includes('"move"')) return null;
+    adding = stage.queue.add("urgent");
+    return adding.then(send);
+  };
+  const started: unknown[] = [];
+  const { queue } = stage.spawn({ intercept });
+  stage.settle(queue.work(({ value }) => started.push(value), { concurrency: 3 }));
+  stage.until(() => started.length === 3);
+  expect(started).toEqual(["bulk", "bulk", "urgent"]);
+});
