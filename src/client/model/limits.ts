@@ -50,6 +50,8 @@ export { BATCH_OPERATIONS_MAX } from "../../model/limits";
 export const BATCH_LENGTH_MAX = 64 * 1024;
 /** A call with more characters than this is sent alone. */
 export const BATCHED_LENGTH_MAX = 16 * 1024;
+/** The most UTF-8 that so many characters can take. A line for many calls may use all of it. */
+export const BATCHED_BYTES_MAX = 3 * BATCHED_LENGTH_MAX;
 /** A key with more characters than this in a URL is sent in a body. Proxies allow about 8 KiB. */
 export const URL_KEY_LENGTH_MAX = 2_048;
 /** How long calls are sent alone to an endpoint that did not accept a batch. */

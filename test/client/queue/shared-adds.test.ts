@@ -1,6 +1,7 @@
 /** Concurrent calls of `add` that share a transaction. */
 import { expect, test } from "bun:test";
 import { JsonText } from "../../../src/client";
+import { BATCHED_BYTES_MAX } from "../../../src/client/model/limits";
 import { SHARED_JOBS_MIN } from "../../../src/client/queue/shared-adds";
 import { type Intercept, refusal, startStage, unannounced } from "./queue-stage";
 
@@ -40,6 +41,20 @@ test("a burst shares transactions, and its jobs keep their IDs and their order",
   const jobs = stage.all(results.map(({ id }) => stage.queue.get(id)));
   expect(jobs.map(({ value }) => value)).toEqual(range(100));
   expect(stage.drain()).toEqual(range(100));
+});
+
+test.each([
+  ["x", 2],
+  ["日", 5],
+])("larger jobs of %p share transactions that fit a line of a stream", (character, transactions) => {
+  using stage = setUp();
+  const { queue } = stage.spawn({ batching: true });
+  const values = range(70).map((at) => `${at}${character.repeat(1000)}`);
+  stage.all(values.map((value) => queue.add(value)));
+  const lines = stage.requests.flatMap((body) => body.split("\n")).filter(isShared);
+  expect(lines.length).toBe(transactions);
+  for (const line of lines) expect(Buffer.byteLength(line)).toBeLessThan(BATCHED_BYTES_MAX);
+  expect(stage.drain().toSorted()).toEqual(values.toSorted());
 });
 
 test("a few calls leave no marker, and bursts leave one until it expires", () => {
