@@ -60,7 +60,7 @@ const SHARD_SIZE_MAX = 4_000;
 const CONFIG_KEYS = 20;
 const POLL_MS = 100;
 
-/** Node 20 cannot run TypeScript. Returns the path of the bundle. */
+/** Node cannot resolve imports without an extension. Returns the path of the bundle. */
 export async function bundleForNode(entry: string, cleanup: DisposableStack): Promise<string> {
   const outdir = mkdtempSync(join(tmpdir(), "balsa-fleet-"));
   cleanup.defer(() => rmSync(outdir, { recursive: true }));

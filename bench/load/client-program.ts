@@ -31,7 +31,7 @@ const FOLDER = join(projectRoot, "dist/bench");
 /** Far longer than any load takes. */
 const LOAD_MS_MAX = 300_000;
 
-/** Builds the programs as JavaScript, because Node 20 cannot run TypeScript. */
+/** Bundles the programs, because Node cannot resolve imports without an extension. */
 export async function buildClientPrograms(): Promise<void> {
   await Bun.build({
     entrypoints: PROGRAMS.map((name) => join(import.meta.dir, `${name}.ts`)),

@@ -1,6 +1,5 @@
 /** A program that adds, finds and drains jobs, with Balsa's client or with BullMQ. */
 import { ok } from "node:assert";
-import { deferred } from "../../src/base/deferred";
 import { type LoadReport, loadBalsa, readChoice, serveLoads, startStopwatch } from "./protocol";
 import { nextValue, VALUE_BYTES } from "./values";
 
@@ -114,7 +113,7 @@ async function drain(queue: JobQueue, load: Drain): Promise<LoadReport> {
     await queue.addAll(Array.from({ length }, nextJob));
   }
   let left = jobs;
-  const drained = deferred<void>();
+  const drained = Promise.withResolvers<void>();
   const onCompleted = (): void => {
     if (--left === 0) drained.resolve();
   };

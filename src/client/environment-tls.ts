@@ -45,7 +45,7 @@ function load(option: keyof Certificates, value: string): string {
   const variable = VARIABLES[option];
   if (!hasNodeModules()) {
     throw new TypeError(
-      `${variable} needs Bun, Deno, or Node 20.16 or later; ` +
+      `${variable} needs Node, Bun or Deno; ` +
         "to use this runtime's own certificates, write https:// in BALSA_ENDPOINTS",
     );
   }

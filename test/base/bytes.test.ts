@@ -28,20 +28,6 @@ describe.each([
     expect(convert.readLatin1(EVERY_BYTE, 254, 256)).toBe("\xfe\xff");
   });
 
-  test("converts bytes to base64 and back", () => {
-    for (const start of [0, 1, 2, 256]) {
-      const part = EVERY_BYTE.subarray(start);
-      expect(convert.toBase64(part)).toBe(Buffer.from(part).toString("base64"));
-      expect(convert.fromBase64(convert.toBase64(part))).toEqual(part);
-    }
-  });
-
-  test("rejects base64 that is not canonical", () => {
-    for (const text of ["YQ", "YQ=", "YR==", "Y Q==", "-_8=", "name5", "é"]) {
-      expect(convert.fromBase64(text)).toBeNull();
-    }
-  });
-
   test("orders bytes lexicographically", () => {
     const sorted = [[], [0], [0, 0], [0, 255], [1], [200]].map((list) => Uint8Array.from(list));
     expect(sorted.toReversed().sort(convert.compareBytes)).toEqual(sorted);
@@ -55,6 +41,20 @@ describe.each([
       expect(hash.hmacSha256(EVERY_BYTE, text)).toBe(expected);
     }
   });
+});
+
+test("converts bytes to base64 and back", () => {
+  for (const start of [0, 1, 2, 256]) {
+    const part = EVERY_BYTE.subarray(start);
+    expect(bytes.toBase64(part)).toBe(Buffer.from(part).toString("base64"));
+    expect(bytes.fromBase64(bytes.toBase64(part))).toEqual(part);
+  }
+});
+
+test("rejects base64 that is not canonical", () => {
+  for (const text of ["YQ", "YQ=", "YR==", "Y Q==", "YQ==    ", "-_8=", "name5", "é"]) {
+    expect(bytes.fromBase64(text)).toBeNull();
+  }
 });
 
 test("fromAnyBase64 accepts both alphabets with or without padding, and loses no digit", () => {

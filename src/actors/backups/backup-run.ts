@@ -1,5 +1,4 @@
 /** One run of the backup schedule: its calls to the target, each with a timeout, and the upload. */
-import { deferred } from "../../base/deferred";
 import type { Backup } from "../../model/request";
 import type { Clock } from "../runtime/clock";
 import type { Logger } from "../runtime/logger";
@@ -18,7 +17,7 @@ export interface BackupRunOptions {
 export class BackupRun {
   readonly #options: BackupRunOptions;
   /** Resolves with the reason when the run is aborted. */
-  readonly #aborted = deferred<Error>();
+  readonly #aborted = Promise.withResolvers<Error>();
   #abortReason: Error | null = null;
   #progressAtMs: number;
 

@@ -2,7 +2,6 @@
  * Finds the function of `update` or `transact` that is making a call, across all clients.
  * `bypass.ts` shows how the depth of such a nested call prevents a deadlock.
  */
-import { bun } from "../../base/bun";
 import { createAsyncStorage } from "../http/host";
 import type { Access } from "./call-index";
 
@@ -33,7 +32,6 @@ export async function runAs<Result>(caller: Caller, work: () => Promise<Result>)
     return await (storage === null ? work() : storage.run(context, work));
   } finally {
     context.caller = null;
-    // Before Node 24, an enabled storage slows down every promise of the process.
-    if (--runningCount === 0 && bun === undefined) storage?.disable();
+    runningCount--;
   }
 }

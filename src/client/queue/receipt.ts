@@ -10,7 +10,6 @@
  * In the progress `64a1e5w`, 64 jobs were added, one existed, and five wait to be sent.
  * The cluster compares only the next transaction, so the checksum covers the whole call.
  */
-import { bytesToHex } from "@noble/hashes/utils.js";
 import { utf8Bytes } from "../../base/bytes";
 import { createSha256 } from "../../base/sha256";
 import { invalidRequestError, unsentError } from "../http/error-mapping";
@@ -109,5 +108,5 @@ export const keyOfStep = (seed: string, step: number): string => hash([seed, `st
 function hash(texts: readonly string[]): string {
   const hasher = createSha256();
   for (const text of texts) hasher.update(utf8Bytes(`${text.length} ${text}`));
-  return bytesToHex(hasher.digest().subarray(0, 16));
+  return hasher.digest().subarray(0, 16).toHex();
 }

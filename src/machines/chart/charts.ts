@@ -1,6 +1,5 @@
 /** Registry of all statecharts, by name. */
 import { type AnyStateMachine, createMachine } from "xstate";
-import { groupBy } from "../../base/group-by";
 import { enrollmentMachine } from "../enrollment/enrollment.machine";
 import { acceptanceMachine } from "../links/acceptance.machine";
 import { connectionMachine } from "../links/connection.machine";
@@ -39,7 +38,7 @@ function buildParentState([first, ...others]: readonly Leaf[]) {
   return { on: on(shared), initial: states[0]?.[0], states: Object.fromEntries(states) };
 }
 
-const parentStates = [...groupBy(leaves, ([path]) => path.split(".")[0] ?? path)];
+const parentStates = [...Map.groupBy(leaves, ([path]) => path.split(".")[0] ?? path)];
 
 /** The replicator is a transition table. This XState version of it exists only for diagrams. */
 const replicatorChart = createMachine({

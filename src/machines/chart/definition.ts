@@ -1,7 +1,6 @@
 /** Describes a statechart as plain data, with actions and guards identified by name. */
 
 import type { AnyStateMachine, AnyStateNode } from "xstate";
-import { groupBy } from "../../base/group-by";
 
 export interface ChartState {
   /** Dotted path of the state. The root uses its own name. */
@@ -89,7 +88,7 @@ type Definition = NonNullable<AnyStateNode["always"]>[number];
 
 /** Returns the transitions declared directly on `source`, in evaluation order. */
 export function listTransitions(source: AnyStateNode): readonly Transition[] {
-  const delays = groupBy(source.after, ({ delay }) => `after ${delay}`);
+  const delays = Map.groupBy(source.after, ({ delay }) => `after ${delay}`);
   const events = [...source.transitions].filter(([event]) => !event.startsWith("xstate."));
   const candidates: [string, readonly Definition[]][] = [
     ["", source.always ?? []],

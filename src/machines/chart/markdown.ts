@@ -5,7 +5,6 @@
  */
 
 import type { AnyStateMachine, AnyStateNode } from "xstate";
-import { groupBy } from "../../base/group-by";
 import {
   allTransitions,
   listActionNames,
@@ -59,7 +58,7 @@ function drawState(state: AnyStateNode, arrows: readonly Arrow[], indent: string
 /** Returns one line per pair of states, combining the labels of all arrows between them. */
 function arrowsWithin(parent: AnyStateNode, arrows: readonly Arrow[]): readonly string[] {
   const here = arrows.filter(({ from }) => from.parent === parent);
-  const pairs = groupBy(here, ({ from, to }) => `${diagramId(from)} --> ${diagramId(to)}`);
+  const pairs = Map.groupBy(here, ({ from, to }) => `${diagramId(from)} --> ${diagramId(to)}`);
   return [...pairs].map(([pair, siblingArrows]) => {
     const labels = new Set(siblingArrows.map((arrow) => formatLabel(arrow, siblingArrows)));
     return `${pair}: ${[...labels].join("<br>")}`;

@@ -6,7 +6,6 @@
 
 import type { AnyStateNode } from "xstate";
 import { assert } from "../../base/assert";
-import { groupBy } from "../../base/group-by";
 import { listActionNames, listTransitions, walkStates } from "../chart/definition";
 import { isConfigurationPending, isFromMember } from "./context";
 import { raftMachine } from "./raft.machine";
@@ -98,7 +97,9 @@ function markedByState(
   const marked = [...walkStates(machine.root)]
     .flatMap((state): TransitionDefinition[] => [...state.transitions.values()].flat())
     .filter(({ meta }) => meta?.fastIn !== undefined);
-  return groupBy(marked, ({ meta }) => machine.getStateNodeById(`${machine.id}.${meta?.fastIn}`));
+  return Map.groupBy(marked, ({ meta }) =>
+    machine.getStateNodeById(`${machine.id}.${meta?.fastIn}`),
+  );
 }
 
 function collectSteps(

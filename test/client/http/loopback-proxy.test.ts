@@ -8,7 +8,7 @@ import { projectRoot } from "../../architecture/source";
 import { hasPrograms } from "../../support/requirements";
 import { runProgram } from "../../support/run-program";
 
-/** Node 20 has no proxy support, so a replaced `fetch` stands in for the one that has. */
+/** A replaced `fetch` stands in for one that uses the proxy, and counts its calls. */
 const PROGRAM = `
 let proxied = 0;
 const direct = fetch;

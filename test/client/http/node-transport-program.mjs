@@ -66,7 +66,7 @@ const checks = {
       cutOff: await failureOf(cutOff.members.remove(4)),
     };
   },
-  /** Node would warn about many listeners, and Node 20 retains what `AbortSignal.any` chains. */
+  /** Node would warn about many listeners. */
   async sharedSignal() {
     const aborter = new AbortController();
     const { signal } = aborter;

@@ -46,16 +46,19 @@ test("a burst shares transactions, and its jobs keep their IDs and their order",
 test.each([
   ["x", 2],
   ["日", 5],
-])("larger jobs of %p share transactions that fit a line of a stream", (character, transactions) => {
-  using stage = setUp();
-  const { queue } = stage.spawn({ batching: true });
-  const values = range(70).map((at) => `${at}${character.repeat(1000)}`);
-  stage.all(values.map((value) => queue.add(value)));
-  const lines = stage.requests.flatMap((body) => body.split("\n")).filter(isShared);
-  expect(lines.length).toBe(transactions);
-  for (const line of lines) expect(Buffer.byteLength(line)).toBeLessThan(BATCHED_BYTES_MAX);
-  expect(stage.drain().toSorted()).toEqual(values.toSorted());
-});
+])(
+  "larger jobs of %p share transactions that fit a line of a stream",
+  (character, transactions) => {
+    using stage = setUp();
+    const { queue } = stage.spawn({ batching: true });
+    const values = range(70).map((at) => `${at}${character.repeat(1000)}`);
+    stage.all(values.map((value) => queue.add(value)));
+    const lines = stage.requests.flatMap((body) => body.split("\n")).filter(isShared);
+    expect(lines.length).toBe(transactions);
+    for (const line of lines) expect(Buffer.byteLength(line)).toBeLessThan(BATCHED_BYTES_MAX);
+    expect(stage.drain().toSorted()).toEqual(values.toSorted());
+  },
+);
 
 test("a few calls leave no marker, and bursts leave one until it expires", () => {
   using stage = setUp();

@@ -13,12 +13,6 @@ const PACKAGES = { nock13: "nock@13", nock14: "nock@14", nock15: "nock@15", msw2
 
 const PROGRAM = `
 const [url, library, when] = process.argv.slice(2);
-// nock 15 needs this function of Node 22.
-Promise.withResolvers ??= () => {
-  const parts = {};
-  parts.promise = new Promise((resolve, reject) => Object.assign(parts, { resolve, reject }));
-  return parts;
-};
 const item = { key: "mocked", value: "mock", create_revision: 1, mod_revision: 1, version: 1 };
 async function mock() {
   if (library.startsWith("nock")) {

@@ -1,7 +1,6 @@
 /** The faults that `balsa/testing` can inject. */
 import { expect, spyOn, test } from "bun:test";
 import { startBalsa } from "balsa/testing";
-import { deferred } from "../../../src/base/deferred";
 
 const SEEDS = [1, 2, 3];
 
@@ -51,7 +50,7 @@ test("a TTL continues after a single node restarts", async () => {
 test.each(["crash", "disconnect"] as const)("a lock passes on after a %s", async (fault) => {
   await using balsa = await startBalsa();
   const holder = balsa.createClient();
-  const held = deferred<AbortSignal>();
+  const held = Promise.withResolvers<AbortSignal>();
   void holder.lock("l", (_, signal) => new Promise(() => held.resolve(signal)));
   const signal = await held.promise;
   balsa[fault](holder);

@@ -3,7 +3,6 @@
  * rights. Monitors poll `why`, so each account's scan is reused for a multiple of its duration.
  */
 
-import { deferred } from "../../../base/deferred";
 import type { AccountId, Key, LogIndex } from "../../../model/types";
 import { NO_ACCOUNT } from "../../../model/types";
 import { describeMemoryHolders } from "../../../observe/why/memory-holders";
@@ -55,7 +54,7 @@ export class MemoryHolders {
     const scan = isRecent ? last : newScan();
     this.#scans.set(account, scan);
     if (clock.nowMs() >= scan.validUntilMs) scan.finished = this.#run(scan, credentials);
-    const { promise: timeout, resolve } = deferred<void>();
+    const { promise: timeout, resolve } = Promise.withResolvers<void>();
     const timer = clock.setTimeout(resolve, SCAN_WAIT_MS_MAX);
     await Promise.race([scan.finished, timeout]);
     clock.clearTimeout(timer);

@@ -7,7 +7,6 @@
  */
 import type { Clock } from "../../../actors/runtime/clock";
 import type { Cryptography } from "../../../base/cryptography";
-import { type Deferred, deferred } from "../../../base/deferred";
 import { hmacSha256 } from "../../../base/sha256";
 import type { Principal } from "../../../model/access";
 import { overloaded } from "../../../model/errors";
@@ -32,7 +31,7 @@ interface Attempt {
   /** A fast hash of the name, the account ID and the password. */
   readonly digest: string;
   readonly sinceMs: number;
-  readonly result: Deferred<boolean>;
+  readonly result: PromiseWithResolvers<boolean>;
 }
 
 const tooMany = () => overloaded("too many sign-in attempts at once", null);
@@ -73,7 +72,7 @@ export class PasswordChecker {
     if (!running && !account && this.#queues.size >= QUEUES_MAX) throw tooMany();
     const queue = running ?? [];
     if (queue.length >= WAITING_PER_NAME_MAX) queue.shift()?.result.reject(tooMany());
-    const result = deferred<boolean>();
+    const result = Promise.withResolvers<boolean>();
     queue.push({ password, account, digest, sinceMs: this.clock.nowMs(), result });
     if (!running) void this.#drain(name, queue);
     return result.promise;

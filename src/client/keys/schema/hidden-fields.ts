@@ -1,6 +1,5 @@
 /** Decides whether the new objects of a result could be copies that have lost hidden fields. */
 
-import { groupBy } from "../../../base/group-by";
 import type { SchemaIssue } from "../../model/errors";
 import { type Origins, readText } from "./origins";
 import {
@@ -80,10 +79,10 @@ export function findLostField(origins: Origins, isProbed: boolean): SchemaIssue 
 
 /** Returns, for each field name, one object of each shape that has it. */
 function byName(objects: readonly Container[]): Map<string, Container[]> {
-  const shapes = [...groupBy(objects, (object) => pathKey(Object.keys(object))).values()];
+  const shapes = [...Map.groupBy(objects, (object) => pathKey(Object.keys(object))).values()];
   const fields = shapes.flatMap(([shape = {}]) =>
     Object.keys(shape).map((name) => ({ name, shape })),
   );
-  const groups = [...groupBy(fields, ({ name }) => name)];
+  const groups = [...Map.groupBy(fields, ({ name }) => name)];
   return new Map(groups.map(([name, group]) => [name, group.map(({ shape }) => shape)]));
 }

@@ -5,7 +5,6 @@
  * has recognized, or the whole value. After a probe, a clone is recognized too, if it is in the
  * array or field of its original, and either has its `id` or is entirely unchanged.
  */
-import { groupBy } from "../../../base/group-by";
 import { isBytes } from "../../arguments/storable";
 import type { Probe } from "./probe";
 import {
@@ -114,7 +113,7 @@ export class Origins {
 
   /** Matches nothing unless all that are gone match, because the rest may have been renumbered. */
   private matchIds(nodes: readonly ResultNode[], parts: readonly Part[]): void {
-    const unknown = groupBy(
+    const unknown = Map.groupBy(
       nodes.filter(({ origins, value }) => origins.length === 0 && value.id !== undefined),
       ({ value }) => `${textOf(value.id)}`,
     );

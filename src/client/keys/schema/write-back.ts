@@ -6,7 +6,6 @@
  * from such an object, under the same name, then that value counts as left alone. Hidden fields
  * have no value to go by, so they are never given to such an object.
  */
-import { groupBy } from "../../../base/group-by";
 import { typeTag } from "../../arguments/storable";
 import type { SchemaIssue } from "../../model/errors";
 import { findLostField, mayHaveSpreads, visibleNames } from "./hidden-fields";
@@ -112,7 +111,7 @@ export class WriteBack {
     }
     // One field for each stored form is enough.
     for (const [key, fields] of this.goneFields) {
-      const forms = groupBy(fields, (field) => `${field && textOf(field.stored)}`);
+      const forms = Map.groupBy(fields, (field) => `${field && textOf(field.stored)}`);
       this.goneFields.set(
         key,
         [...forms.values()].map(([first]) => first ?? null),
