@@ -1,4 +1,4 @@
-/** `.npmrc` keeps a plain `npm install` from writing the lockfile, so it can become outdated. */
+/** An edit of `package.json` must reach the lockfile, or the next install changes a clone. */
 import { expect, test } from "bun:test";
 import manifest from "../../package.json";
 import lockfile from "../../package-lock.json";
@@ -6,6 +6,6 @@ import lockfile from "../../package-lock.json";
 test.each(["dependencies", "devDependencies", "optionalDependencies", "peerDependencies"])(
   "the lockfile has the %s of package.json",
   (field) => {
-    expect(lockfile.packages[""][field], "run npm install --save").toEqual(manifest[field]);
+    expect(lockfile.packages[""][field], "run npm install").toEqual(manifest[field]);
   },
 );

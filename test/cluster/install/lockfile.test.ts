@@ -9,7 +9,7 @@ import { run } from "./without-bun";
 const FILES = ["package.json", "package-lock.json", ".npmrc"];
 const FLAGS = ["--ignore-scripts", "--prefer-offline", "--omit=dev", "--omit=optional"];
 
-test.each(["10.8.2", "11.19.1"])("npm %s leaves the lockfile unchanged", async (version) => {
+test.each(["11.21.3", "12.2.3"])("npm %s leaves the lockfile unchanged", async (version) => {
   const clone = mkdtempSync(join(tmpdir(), "balsa-lockfile-"));
   using _ = { [Symbol.dispose]: () => rmSync(clone, { recursive: true }) };
   for (const name of FILES) copyFileSync(join(projectRoot, name), join(clone, name));
