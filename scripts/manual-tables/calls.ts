@@ -49,9 +49,9 @@ function fieldsOf(node: Node | null | undefined, path: string): Field[] {
     case "TSUnionType":
       return fieldsOf(node.types[0], path);
     case "TSTypeReference":
-      return fieldsOfReference(nameOf(node.typeName), node.typeParameters?.params ?? [], path);
-    case "TSExpressionWithTypeArguments":
-      return fieldsOfReference(nameOf(node.expression), node.typeParameters?.params ?? [], path);
+      return fieldsOfReference(nameOf(node.typeName), node.typeArguments?.params ?? [], path);
+    case "TSInterfaceHeritage":
+      return fieldsOfReference(nameOf(node.expression), node.typeArguments?.params ?? [], path);
     default:
       throw new Error(`cannot list the fields of a ${node?.type} in ${path}`);
   }

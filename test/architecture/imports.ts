@@ -99,13 +99,11 @@ function specifierOf(node: SyntaxNode): string | null {
     case "ExportNamedDeclaration":
     case "ExportAllDeclaration":
     case "ImportExpression":
-      return literalOf(node.source);
     case "TSImportType":
-      return literalOf(node.argument);
+      return literalOf(node.source);
     case "CallExpression": {
       const { callee, arguments: given } = node as { callee?: SyntaxNode; arguments?: unknown[] };
-      const imports = callee?.type === "Import" || callee?.name === "require";
-      return imports ? literalOf(given?.[0]) : null;
+      return callee?.name === "require" ? literalOf(given?.[0]) : null;
     }
     default:
       return null;
