@@ -26,7 +26,7 @@ const FIELD_NAMES = ["name", "labels", "status", "image", "uid"];
 
 function createDocumentPool(): Buffer {
   const pool = Buffer.alloc(POOL_BYTES);
-  for (let length = 0; length < pool.length; ) {
+  for (let length = 0; length < pool.length;) {
     const name = FIELD_NAMES[Math.floor(Math.random() * FIELD_NAMES.length)];
     const id = Math.floor(Math.random() * 2 ** 40).toString(16);
     length += pool.write(`"${name}":{"enabled":true,"id":"${id}"},`, length, "latin1");

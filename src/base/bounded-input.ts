@@ -34,7 +34,7 @@ export class InputTooLargeError extends RangeError {
 export function readAtMost(read: (into: Uint8Array) => number, bytesMax: number): Buffer | null {
   const buffer = Buffer.allocUnsafe(64 * 1024);
   const chunks: Uint8Array[] = [];
-  for (let bytes = 0; bytes <= bytesMax; ) {
+  for (let bytes = 0; bytes <= bytesMax;) {
     const count = read(buffer);
     if (count === 0) return Buffer.concat(chunks);
     chunks.push(Buffer.from(buffer.subarray(0, count)));

@@ -25,7 +25,7 @@ export function runSlice<Result>(
   unitsMax: number,
   meter?: { units: number },
 ): IteratorResult<number, Result> {
-  for (let units = 0; ; ) {
+  for (let units = 0; ;) {
     const step = work.next();
     if (!step.done) units += step.value;
     if (!step.done && units < unitsMax) continue;
@@ -60,7 +60,7 @@ export function* sortInSlices<Item>(
   const left = yield* sortInSlices(items, compare, start, middle);
   const right = yield* sortInSlices(items, compare, middle, end);
   const merged: Item[] = [];
-  for (let atLeft = 0, atRight = 0; merged.length < end - start; ) {
+  for (let atLeft = 0, atRight = 0; merged.length < end - start;) {
     const [one, other] = [left[atLeft] as Item, right[atRight] as Item];
     const isLeft = atRight === right.length || (atLeft < left.length && compare(one, other) <= 0);
     merged.push(isLeft ? one : other);

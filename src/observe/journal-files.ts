@@ -63,7 +63,7 @@ export function readSegment(bytes: Uint8Array, path: string): Segment | null {
   const reader = new ByteReader("log", bytes);
   const transitions: Transition[] = [];
   let end = bytes.length;
-  for (let at = PREAMBLE_BYTES; at < bytes.length; ) {
+  for (let at = PREAMBLE_BYTES; at < bytes.length;) {
     const isIntact = reader.checkRecord(at) === "intact";
     const next = isIntact ? reader.recordEnd(at) : at + 1;
     const transition = isIntact ? decode(bytes.subarray(at + RECORD_HEADER_BYTES, next)) : null;

@@ -135,7 +135,7 @@ export class LogSearch {
 
   *#forwards(first: number, last: number): Generator<LogEntry> {
     const count = Math.min(this.#query.limit + 1, WINDOW_ENTRIES_MAX);
-    for (let next = first; next <= last; ) {
+    for (let next = first; next <= last;) {
       const entries = this.#read(next, Math.min(last, next + count - 1));
       yield* entries;
       next += entries.length;
@@ -144,7 +144,7 @@ export class LogSearch {
 
   /** The log reads forwards, so a window above the byte limit is retried at a smaller size. */
   *#backwards(first: number, last: number): Generator<LogEntry> {
-    for (let [next, size] = [last, 1]; next >= first; ) {
+    for (let [next, size] = [last, 1]; next >= first;) {
       const start = Math.max(first, next - size + 1);
       const entries = this.#read(start, next);
       if (entries.at(-1)?.index !== next) size = 1;

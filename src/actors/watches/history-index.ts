@@ -55,7 +55,7 @@ export class HistoryIndex {
   /** Returns the positions in [start, end) whose keys lie in one of the spans, in order. */
   findMatches(spans: readonly KeySpan[], start: number, end: number, meter: WorkMeter): number[] {
     const matches: number[] = [];
-    for (let position = start; position < end; ) {
+    for (let position = start; position < end;) {
       position = this.#searchBlock(spans, position, end - start, meter, (match) => {
         if (match < end) matches.push(match);
       });

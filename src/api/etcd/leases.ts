@@ -134,7 +134,7 @@ async function timeToLive(
 async function list(call: Call): Promise<Draft<"LeaseLeasesResponse">> {
   const ids: LeaseId[] = [];
   const query = { limit: LIST_ITEMS_MAX, keysMax: 0, consistency: "linearizable" } as const;
-  for (let more = true; more && !call.context.signal.aborted; ) {
+  for (let more = true; more && !call.context.signal.aborted;) {
     const page = await call.send({ kind: "leases", after: ids.at(-1) ?? NO_LEASE, ...query });
     page.release?.();
     ids.push(...page.leases.map(({ id }) => id));

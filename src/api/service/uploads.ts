@@ -30,7 +30,7 @@ export async function readUpload(
     reader.releaseLock();
   };
   try {
-    for (let bytes = 0; bytes <= bytesMax; ) {
+    for (let bytes = 0; bytes <= bytesMax;) {
       if (typeof memory === "function" && bytes > SMALL_BODY_BYTES_MAX) release ??= await memory();
       release?.awaitClient?.(abort);
       const { done, value } = await reader.read();

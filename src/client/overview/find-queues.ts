@@ -103,7 +103,7 @@ class Search {
     const tail = await this.read({ ...range, reverse: true, count: true, limit: SAMPLE_KEYS });
     if (tail === null || tail.next_cursor === null || this.isInQueue(range.prefix)) return [];
     if ((tail.count ?? 0) > share) return this.split(branch, lastText(tail) ?? range.prefix);
-    for (let cursor: string | null = tail.next_cursor; cursor !== null; ) {
+    for (let cursor: string | null = tail.next_cursor; cursor !== null;) {
       cursor = (await this.read({ ...range, reverse: true, cursor }))?.next_cursor ?? null;
     }
     return [];
@@ -113,7 +113,7 @@ class Search {
   private async split({ prefix, start, weight }: Branch, end: string): Promise<Branch[]> {
     const children: Omit<Branch, "weight">[] = [];
     let shared: number | undefined;
-    for (let range: PageOptions = { start }; ; ) {
+    for (let range: PageOptions = { start }; ;) {
       const page = await this.read({ ...range, prefix, limit: SAMPLE_KEYS });
       if (page === null || page.next_cursor === null) break;
       const key = lastText(page);

@@ -289,7 +289,7 @@ class OpenFile implements File {
   }
 
   write(position: number, bytes: Uint8Array): void {
-    for (let written = 0; written < bytes.length; ) {
+    for (let written = 0; written < bytes.length;) {
       written += this.#writePart(position + written, bytes.subarray(written));
     }
   }

@@ -207,7 +207,7 @@ const sectorIndex = ({ position }: Write): number => Math.floor(position / SECTO
 function splitBySector({ position, bytes }: Write): Write[] {
   const sectorWrites: Write[] = [];
   const end = position + bytes.length;
-  for (let at = position; at < end; ) {
+  for (let at = position; at < end;) {
     const next = Math.min(end, (Math.floor(at / SECTOR_BYTES) + 1) * SECTOR_BYTES);
     sectorWrites.push({ position: at, bytes: bytes.subarray(at - position, next - position) });
     at = next;

@@ -341,7 +341,7 @@ export class StreamPipe {
     const most = Math.min(this.#waitingBytes, wire.faults.chunkBytesMax);
     const bytes = random.chance(SPLIT_PROBABILITY) ? random.whole(1, most) : most;
     const chunk = new Uint8Array(bytes);
-    for (let filled = 0; filled < bytes; ) {
+    for (let filled = 0; filled < bytes;) {
       const buffer = this.#buffers[0];
       if (buffer === undefined) break;
       const part = buffer.subarray(0, bytes - filled);

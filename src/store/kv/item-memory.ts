@@ -185,7 +185,7 @@ export class ItemMemory {
 
   #evacuate(chunk: MemoryChunk): void {
     const slots = this.#slots;
-    for (let offset = 0; chunk.usedBytes > 0; ) {
+    for (let offset = 0; chunk.usedBytes > 0;) {
       const extent = chunk.extentOf(offset);
       const slot = chunk.slotAt(offset);
       if (slots.get(slot, CHUNK) === chunk.number && slots.get(slot, OFFSET) === offset) {

@@ -54,7 +54,7 @@ export class StateScrub {
   #readItems(bytes: number): ScrubResult {
     const { hash, versions } = this.state;
     if (hash.isScrubComplete) hash.startScrub(versions.lastSlot);
-    for (let left = bytes; left > 0 && !hash.isScrubComplete; ) {
+    for (let left = bytes; left > 0 && !hash.isScrubComplete;) {
       const slot = hash.nextToRead;
       if (!versions.isKept(slot)) {
         hash.pass();

@@ -84,7 +84,7 @@ export class DamagedDirectory implements ReadableFiles {
 
   #readBlocks(name: string, file: ReadableFile, start: number, end: number): Uint8Array {
     const bytes = new Uint8Array(Math.max(0, end - start));
-    for (let offset = start; offset < end; ) {
+    for (let offset = start; offset < end;) {
       const length = Math.min(BLOCK_BYTES - (offset % BLOCK_BYTES), end - offset);
       try {
         bytes.set(file.read(offset, length), offset - start);

@@ -143,7 +143,7 @@ describe("an HTTP/2 connection", () => {
     client.open(1, PUT);
     let window = 65_535;
     let connectionWindow = 65_535;
-    for (let at = 0; at < bytes.length; ) {
+    for (let at = 0; at < bytes.length;) {
       for (const { type, stream, payload } of await client.frames()) {
         if (type !== "WINDOW_UPDATE") continue;
         if (stream === 1) window += payload.readUInt32BE(0);

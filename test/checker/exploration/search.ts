@@ -87,7 +87,7 @@ interface Graph {
 
 /** Marks every state from which a marked one is reachable. Most edges lead to later states. */
 function markAncestors({ starts, targets }: Graph, marks: boolean[]): void {
-  for (let hasChanged = true; hasChanged; ) {
+  for (let hasChanged = true; hasChanged;) {
     hasChanged = false;
     for (let index = marks.length - 1; index >= 0; index--) {
       for (let edge = starts[index]; !marks[index] && edge < starts[index + 1]; edge++) {

@@ -168,7 +168,7 @@ function entriesOf({ name, node }: DataFile): Omit<Link, "parent">[] {
   const reader = new ByteReader("log", file.read(0, file.size));
   const entries: Omit<Link, "parent">[] = [];
   let offset = FIRST_BATCH_OFFSET;
-  for (; offset < file.size && reader.checkRecord(offset) === "intact"; ) {
+  for (; offset < file.size && reader.checkRecord(offset) === "intact";) {
     const entry = readBatchHeader(reader, offset) === null ? entryAt(reader, offset) : null;
     if (entry !== null) entries.push({ index: entry.index, term: entry.term, key: keyOf(entry) });
     offset = reader.recordEnd(offset);

@@ -76,7 +76,7 @@ function findRevisionGaps(history: readonly Operation[]): HasGap {
   /** Counts the reported revisions below `revision`. */
   const countBelow = (revision: number): number => {
     let low = 0;
-    for (let high = reported.length; low < high; ) {
+    for (let high = reported.length; low < high;) {
       const middle = (low + high) >> 1;
       if ((reported[middle] ?? 0) < revision) low = middle + 1;
       else high = middle;

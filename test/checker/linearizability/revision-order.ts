@@ -125,7 +125,7 @@ const isDelete = ({ operation }: Mutation): boolean => operation.call.kind === "
 /** Counts the mutations at or below `revision`. */
 function countUpTo(mutations: readonly Mutation[], revision: number): number {
   let low = 0;
-  for (let high = mutations.length; low < high; ) {
+  for (let high = mutations.length; low < high;) {
     const middle = (low + high) >> 1;
     if ((mutations[middle]?.revision ?? 0) <= revision) low = middle + 1;
     else high = middle;

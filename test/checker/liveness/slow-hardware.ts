@@ -36,7 +36,7 @@ export function checkSlowProgress(run: Run, core: Core, progressMs: number): voi
   const bytes = conditions?.bytesPerMs && quotaBytes === undefined ? largestBytes : SMALL_BYTES;
   const leaderTerm = () => inspect(cluster.leader())?.context.currentTerm;
   serve(core, 0);
-  for (let leaders = 1; ; ) {
+  for (let leaders = 1; ;) {
     const term = leaderTerm();
     const { transferCount } = run.priorities;
     serve(core.slice(0, 1), bytes);

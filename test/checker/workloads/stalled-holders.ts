@@ -85,7 +85,7 @@ async function block({ cluster: { clock } }: Run, host: ClientHost, ms: number):
   await new Promise<void>((resume) => clock.schedule(ms, resume));
   host.resume();
   // Another pause can delay the turn, and make further timers due.
-  for (let beganMs = Number.NEGATIVE_INFINITY; clock.nowMs - beganMs > 2 * TURN_MS; ) {
+  for (let beganMs = Number.NEGATIVE_INFINITY; clock.nowMs - beganMs > 2 * TURN_MS;) {
     beganMs = clock.nowMs;
     await host.sleep(TURN_MS);
   }

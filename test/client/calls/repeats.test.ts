@@ -78,7 +78,7 @@ describe.each(Object.entries(WRITES))("%s", (_, write) => {
     network.script(A, "frozen");
     network.passes(1500).then(() => stop.abort());
     const seen = [];
-    for (let facts = { outcome: "unknown" }; facts.outcome === "unknown" && seen.length < 9; ) {
+    for (let facts = { outcome: "unknown" }; facts.outcome === "unknown" && seen.length < 9;) {
       const call = write(client, { idempotencyKey: facts.idempotencyKey, signal: stop.signal });
       ({ facts } = await network.settle(call.catch((error) => error)));
       seen.push([facts.outcome, facts.idempotencyKey]);

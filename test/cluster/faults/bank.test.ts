@@ -67,7 +67,7 @@ class Bank {
     while (!this.isClosed) {
       const first = await this.#page({});
       let sum = first.sum;
-      for (let { cursor } = first; cursor !== null; ) {
+      for (let { cursor } = first; cursor !== null;) {
         const next = await this.#page({ cursor });
         expect(next.revision).toBe(first.revision);
         sum += next.sum;

@@ -95,7 +95,7 @@ class Workload {
   /** Checks that the cluster holds exactly the acknowledged writes. */
   async verify(): Promise<void> {
     let count = 0;
-    for (let query = "prefix=k/"; query !== ""; ) {
+    for (let query = "prefix=k/"; query !== "";) {
       const { json } = await this.request(`/v1/kv?${query}`);
       for (const { key, value } of json.items) {
         const expected = this.stamps.get(Number(key.split("/")[1]));

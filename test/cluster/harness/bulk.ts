@@ -48,7 +48,7 @@ export async function writeBulk(cluster: Cluster, options: BulkOptions): Promise
 /** Passes each page of a node's local state to `take`. Call it only while no writes run. */
 async function readAll(cluster: Cluster, node: NodeProcess, take: (page: ListBody) => void) {
   await cluster.withClient(node, async (client) => {
-    for (let cursor: string | null = ""; cursor !== null; ) {
+    for (let cursor: string | null = ""; cursor !== null;) {
       const from = cursor === "" ? "" : `&cursor=${encodeURIComponent(cursor)}`;
       const reply = await client.list(`consistency=stale&limit=${LIST_LIMIT}${from}`);
       if (!reply.ok) throw new Error(`node ${node.id}: ${reply.code} ${reply.detail}`);

@@ -23,7 +23,7 @@ async function increment(token: number): Promise<boolean> {
 async function count(at: number): Promise<void> {
   const first = at % endpoints.length;
   const client = createClient({ endpoints: [...endpoints.slice(first), ...endpoints] });
-  for (let done = 0; done < Number(increments); ) {
+  for (let done = 0; done < Number(increments);) {
     const work = async (token: number) => {
       if (await increment(token)) done++;
     };

@@ -52,7 +52,7 @@ const bodyOf = (bytes: Buffer, length: number): Buffer | null =>
 /** Decodes a chunked body. Returns null until the last chunk has arrived. */
 function joinChunks(bytes: Buffer): Buffer | null {
   const chunks: Buffer[] = [];
-  for (let at = 0; ; ) {
+  for (let at = 0; ;) {
     const lineEnd = bytes.indexOf("\r\n", at);
     if (lineEnd < 0) return null;
     const length = Number.parseInt(bytes.toString("latin1", at, lineEnd), 16);

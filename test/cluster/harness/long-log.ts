@@ -25,7 +25,7 @@ const CONDITIONS = Array.from({ length: 16 }, () => ({ prefix: "bulk/", gt: { ve
 export async function storeLongLog(cluster: Cluster, node: NodeProcess, applyMs: number) {
   await node.kill();
   const client = createClient({ endpoints: endpointsOf(cluster.running) });
-  for (const endMs = performance.now() + applyMs; performance.now() < endMs; ) {
+  for (const endMs = performance.now() + applyMs; performance.now() < endMs;) {
     await client.txn({ if: CONDITIONS, then: [{ set: "compared", value: true }] });
   }
   const { commit_index } = await cluster.self(await cluster.leader());

@@ -106,7 +106,7 @@ function checkReads(model, random) {
   const candidates = scanned(revision, false).map(([key]) => model.keys.get(key));
   expect(pairs(candidates.filter((entry) => existsAt(entry, revision)))).toEqual(pairs(existed));
   let count = 0;
-  for (let { start } = bounds; ; ) {
+  for (let { start } = bounds; ;) {
     const workMax = 1 + below(20);
     const tally = model.index.count({ ...bounds, start }, revision, workMax);
     expect(tally.work).toBeLessThanOrEqual(workMax);
@@ -227,7 +227,7 @@ describe("KeyIndex", () => {
       const model = new Modelled(4);
       for (let count = 0; count < 100; count++) model.write(randomKey(random), below(3) > 0);
       const scan = model.index.scan(ALL, Infinity, isDescending);
-      for (let rest = ALL; ; ) {
+      for (let rest = ALL; ;) {
         const live = model.within(rest).filter((entry) => existsAt(entry, Infinity));
         const key = live.at(isDescending ? -1 : 0)?.key;
         expect(scan.next().value?.[0]).toBe(key);

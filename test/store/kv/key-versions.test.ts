@@ -19,7 +19,7 @@ function expectKeys(versions, span, revision, existing) {
   });
   expect(found.map(([key]) => key).reverse()).toEqual(expected);
   let count = 0;
-  for (let rest = span; rest !== null; ) {
+  for (let rest = span; rest !== null;) {
     const part = versions.count(rest, revision, 100);
     count += part.count;
     rest = part.rest;

@@ -215,7 +215,7 @@ test("a page of a long history costs no more than the first one", () => {
   // The cost of a page is the number of versions that it follows in this store.
   const steps = spyOn(kv.openRead().state.versions, "before");
   const listed = [];
-  for (let more = true; more; ) {
+  for (let more = true; more;) {
     const page = kv.history("hot", { before: listed.at(-1) ?? null, limit: 100, bytesMax: 1e6 });
     listed.push(...page.changes().map(({ revision }) => revision));
     more = page.more;

@@ -21,7 +21,7 @@ function openState() {
 
 /** Finishes the current scrub and then runs a complete one. */
 function scrubbed(kv: KvProjection): string {
-  for (let ends = 0; ; ) {
+  for (let ends = 0; ;) {
     const found = kv.scrub(1000);
     if (found === "damaged") return found;
     if (found === "end" && ++ends === 2) return found;

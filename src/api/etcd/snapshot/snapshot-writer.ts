@@ -87,7 +87,7 @@ function* toChunks(pages: Iterable<Uint8Array>): Generator<Uint8Array, void> {
   let chunk = new Uint8Array(CHUNK_BYTES);
   let length = 0;
   for (const page of pages) {
-    for (let copied = 0; copied < page.length; ) {
+    for (let copied = 0; copied < page.length;) {
       const part = page.subarray(copied, copied + CHUNK_BYTES - length);
       chunk.set(part, length);
       copied += part.length;

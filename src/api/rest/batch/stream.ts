@@ -89,7 +89,7 @@ export class OpenBatch {
     const lines = new LineReader();
     let startedAtMs = 0;
     try {
-      for (let isLast = false; !isLast && !this.#hasEnded; ) {
+      for (let isLast = false; !isLast && !this.#hasEnded;) {
         // A read fails if the connection has closed, or if the body exceeds the server's limit.
         const part = await reader?.read().catch(() => null);
         if (part === null) return this.#outcomes.abort();

@@ -25,7 +25,7 @@ export function treeRows(
   const rows: (FolderRow | KeyRow)[] = [];
   // These follow the folders, which hundreds of them would otherwise push off the page.
   const keyRows: KeyRow[] = [];
-  for (let at = 0; at < keys.length; ) {
+  for (let at = 0; at < keys.length;) {
     const item = keys[at];
     if (item === undefined) break;
     const slash = item.key.indexOf("/", parent.length);

@@ -169,7 +169,7 @@ function assumedOffsetMs({ journal, next, previous, stepMs }: Run, placed: Place
 /** Places every run whose offset follows from those of placed ones. Later runs are placed first. */
 function propagateOffsets(known: Placements, runs: readonly Run[]): Placements {
   const placed = new Map(known);
-  for (let count = 0; count < placed.size; ) {
+  for (let count = 0; count < placed.size;) {
     count = placed.size;
     for (const run of runs.toReversed()) {
       const placement = placed.has(run) ? null : estimateOffset(run, placed);

@@ -179,7 +179,7 @@ describe("a search of the log", () => {
     }
     for (const reverse of [false, true]) {
       const found: number[] = [];
-      for (let from = reverse ? wanted.at(-1) : 1; from >= 1 && from <= wanted.at(-1); ) {
+      for (let from = reverse ? wanted.at(-1) : 1; from >= 1 && from <= wanted.at(-1);) {
         const next = await page(`prefix=in/&limit=3&reverse=${reverse}&from=${from}`);
         found.push(...next.items.map(({ index }) => index));
         from = next.next_from;

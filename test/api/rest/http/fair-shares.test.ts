@@ -112,7 +112,7 @@ describe("watches", () => {
     expect(node.watchCount).toBe(4);
     expect(budget("watch_buffers")?.holders.map(({ holder }) => holder)).toEqual(["hog", "other"]);
     const reader = other.body?.getReader();
-    for (let bytes = 0; bytes < LARGE.length; ) bytes += (await reader.read()).value.length;
+    for (let bytes = 0; bytes < LARGE.length;) bytes += (await reader.read()).value.length;
     await until(() => budget("watch_buffers")?.holders.length === 1);
   });
 });
