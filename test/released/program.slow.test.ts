@@ -390,7 +390,7 @@ test("the drivers store entries", async () => {
   const sessions = new BalsaStore({ client, prefix: "s/", ttlMs });
   await new Promise((resolve) => sessions.set("1", { cookie: new Cookie() }, resolve));
   const { items } = await client.page();
-  expect(items.map(({ key }) => key)).toEqual(["k/users:1", "s/1", "u/app:1"]);
+  expect(items.map(({ key }) => key)).toEqual(["k/users::1", "s/1", "u/app:1"]);
   const own = { endpoints: ["localhost:1"], token: "secret" };
   for (const made of [new KeyvBalsa(own), balsaDriver(own), new BalsaStore(own)]) {
     expect(made).toBeObject();

@@ -1,5 +1,5 @@
 /** Random calls return the same with each driver as with its library's memory store. */
-import { expect, test } from "bun:test";
+import { test } from "bun:test";
 import { promisify } from "node:util";
 import { BalsaStore } from "balsa/express-session";
 import { KeyvBalsa } from "balsa/keyv";
@@ -8,45 +8,16 @@ import { balsaDriver } from "balsa/unstorage";
 import { MemoryStore } from "express-session";
 import Keyv from "keyv";
 import { createStorage } from "unstorage";
-import { seededRandom } from "../../support/seeded-random";
+import { compare, HOUR_MS, KEYV_CALLS } from "./random-calls";
 
-const KEYS = [
-  ...[0, 1, 2, 3, 4].map((count) => `${"user:".repeat(count)}2`),
-  ...["user", "users:2", "a/b", "é %2F#😀", "__proto__"],
-];
-const VALUES = [0, -1.5, "", "7", ":a", "\ufeffé\0", false, null, [], { a: [{ b: null }] }];
-const HOUR_MS = 3_600_000;
-
-/** Each pair is a driver and its memory store. The drivers share one cluster. */
-async function compare(pairs, calls, clear = (store) => store.clear()) {
-  const { below, pick } = seededRandom();
-  for (let step = 0; step < 400; step++) {
-    const [driver, memory] = pick(pairs);
-    const call = below(60) === 0 ? clear : pick(calls);
-    const input = { key: pick(KEYS), other: pick(KEYS), value: pick(VALUES) };
-    const label = `step ${step}: ${call} with ${JSON.stringify(input)}`;
-    expect(await call(driver, input), label).toStrictEqual(await call(memory, input));
-  }
-}
-
-test.each([true, false])("Keyv with useKeyPrefix: %p", async (useKeyPrefix) => {
+test("Keyv", async () => {
   await using balsa = await startBalsa();
   const pairs = ["user", "users"].map((namespace) =>
     [new KeyvBalsa({ client: balsa.client }), new Map()].map(
-      (store) => new Keyv(store, { namespace, useKeyPrefix, throwOnErrors: true }),
+      (store) => new Keyv(store, { namespace }),
     ),
   );
-  await compare(pairs, [
-    (cache, { key, value }) => cache.set(key, value),
-    (cache, { key, other }) => cache.set(key, Buffer.from(other), HOUR_MS),
-    (cache, { key, other, value }) => cache.setMany([key, other].map((key) => ({ key, value }))),
-    (cache, { key }) => cache.get(key),
-    (cache, { key, other }) => cache.getMany([key, other]),
-    (cache, { key, other }) => cache.hasMany([key, other]),
-    (cache, { key }) => cache.delete(key),
-    (cache, { key, other }) => cache.deleteMany([key, other]),
-    async (cache) => (await Array.fromAsync(cache.iterator())).sort(),
-  ]);
+  await compare(pairs, KEYV_CALLS);
 });
 
 test("unstorage", async () => {

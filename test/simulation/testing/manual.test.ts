@@ -69,5 +69,5 @@ test("the driver examples store their entries under the documented keys", async 
     expect(logged).toEqual([{ name: "Ann" }]);
   }
   const keys = await Array.fromAsync(client.list(), ({ key }) => key);
-  expect(keys).toEqual(["keyv/users:1", "unstorage/users:1"]);
+  expect(keys).toEqual(["keyv/users::1", "unstorage/users:1"]);
 });

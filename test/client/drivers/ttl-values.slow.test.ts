@@ -6,9 +6,9 @@ import { KeyvBalsa } from "balsa/keyv";
 import { startBalsa } from "balsa/testing";
 import { balsaDriver } from "balsa/unstorage";
 import { Cookie } from "express-session";
-import Keyv from "keyv";
 import { createStorage } from "unstorage";
 import { KEY_TTL_MS_MAX } from "../../../src/model/limits";
+import { Keyv5 } from "./keyv5";
 
 const MINUTES_MAX = Math.round(KEY_TTL_MS_MAX / 60_000);
 
@@ -22,10 +22,10 @@ test.each([
   [[-5, "-5", -0.0001, -Infinity], "deleted", "error"],
   [["1h", "60 min"], 60, 60],
   [["soon", " ", true, {}, []], "error", "error"],
-])("the TTLs %p give %p in Keyv and %p in unstorage", async (ttls, inKeyv, inUnstorage) => {
+])("the TTLs %p give %p in Keyv 5 and %p in unstorage", async (ttls, inKeyv, inUnstorage) => {
   await using balsa = await startBalsa();
   const { client } = balsa;
-  const cache = new Keyv({ store: new KeyvBalsa({ client }), ttl: 300_000, throwOnErrors: true });
+  const cache = new Keyv5({ store: new KeyvBalsa({ client }), ttl: 300_000, throwOnErrors: true });
   const storage = createStorage({ driver: balsaDriver({ client, ttl: 300 }) });
   const resultOf = async (key: string, write: () => Promise<unknown>) => {
     await client.set(key, "old");

@@ -2,10 +2,10 @@
 import { afterEach, expect, setSystemTime, test } from "bun:test";
 import { KeyvBalsa } from "balsa/keyv";
 import { startBalsa } from "balsa/testing";
-import Keyv from "keyv";
 import { runCode } from "../../manual/example-runner";
 import { readPage } from "../../support/markdown";
 import released from "./keyv-released.json";
+import { Keyv5 } from "./keyv5";
 
 const WRITTEN_AT = new Date("2026-01-01T00:00:00Z");
 const page = readPage("docs/operations/older-releases.md");
@@ -19,7 +19,7 @@ test.each(["0.3.0", "0.4.0"])("the migration keeps every entry of %s", async (re
   const { client } = balsa;
   for (const { key, ttlMs, value } of released[release]) await client.set(key, value, { ttlMs });
   const open = (namespace: string, useKeyPrefix: boolean) =>
-    new Keyv(new KeyvBalsa({ client }), { namespace, useKeyPrefix, throwOnErrors: true });
+    new Keyv5(new KeyvBalsa({ client }), { namespace, useKeyPrefix, throwOnErrors: true });
   const [pages, users, orders] = [open("pages", false), open("users", true), open("orders", true)];
   await pages.set("replaced", "newer");
   await balsa.advance(30_000);
