@@ -20,7 +20,7 @@ const LIBRARIES = [
   ),
   ...["@hono/node-server@2.1.13", "@opentelemetry/api@1.9.0", "hono@4.13.28"],
   ...["valibot", "zod"].map((name) => `${name}@${devDependencies[name]}`),
-  "vitest@4.1.12",
+  "vitest@5.1.2",
 ];
 
 /** What examples use without defining it: an earlier example's object, or the reader's function. */

@@ -10,8 +10,10 @@ const balsa = await startBalsa();
 const { client } = balsa;
 vitest.afterAll(() => balsa.close());
 
-keyvTestSuite(vitest, Keyv, () => new KeyvBalsa({ client }));
-keyvIteratorTests(vitest, Keyv, () => new KeyvBalsa({ client }));
+// The suite declares its argument with the types of Vitest 4.
+const runner = vitest as unknown as Parameters<typeof keyvTestSuite>[0];
+keyvTestSuite(runner, Keyv, () => new KeyvBalsa({ client }));
+keyvIteratorTests(runner, Keyv, () => new KeyvBalsa({ client }));
 
 vitest.test("the cluster expires the entries of both libraries", async ({ expect }) => {
   const cache = new Keyv({ store: new KeyvBalsa({ client, prefix: "ttl/keyv/" }) });

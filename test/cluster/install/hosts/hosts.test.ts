@@ -115,7 +115,7 @@ testHost("Express, with the manual's login", "express", EXPRESS, async (app) => 
   expect(await (await app.fetch(login.headers.get("location"), { cookie })).text()).toBe("ann");
 });
 
-const HONO = ["hono@4.13.28", "@hono/node-server@2.1.13", "@types/node@20.19.0"];
+const HONO = ["hono@4.13.28", "@hono/node-server@2.1.13", "@types/node@26.6.13"];
 testHost("Hono, with the manual's sessions and rate limit", "hono", HONO, async (app) => {
   const [, code = ""] =
     /\/\/ example: hono\n(.*?)```/s.exec(readPage("docs/applications/frameworks.md")) ?? [];
@@ -143,7 +143,7 @@ testHost("jest, on Node and under jsdom", "jest", JEST, async (app) => {
 const OPEN_TELEMETRY = [
   "@opentelemetry/api@1.9.0",
   "@opentelemetry/sdk-trace-node@2.12.2",
-  "@types/node@20.19.0",
+  "@types/node@26.6.13",
 ];
 testHost("OpenTelemetry, with the manual's lines", "otel", OPEN_TELEMETRY, async (app) => {
   const [, code = ""] =
