@@ -1,22 +1,17 @@
 /** Rolls clusters of the last release to this one and back, on addresses that others can reach. */
 import { describe, expect } from "bun:test";
-import { rmSync, writeFileSync } from "node:fs";
+import { writeFileSync } from "node:fs";
 import { PREVIOUS_RELEASE } from "../../../released/releases";
 import { readPage } from "../../../support/markdown";
-import { checkOutVersion, hasVersion } from "../../harness/earlier-version";
+import { hasVersion } from "../../harness/earlier-version";
 import { Application } from "./application";
 import { createHosts } from "./hosts";
-import { apiOf, commandOf, ENDPOINTS, procedure, ready, SERVE, secure } from "./named-cluster";
+import { apiOf, ENDPOINTS, procedure, ready, secure } from "./named-cluster";
 import { type Operator, section } from "./operator";
+import { checkOut, serve } from "./previous-release";
 
 /** Starts the node `name` with a `balsa` program. */
 type Start = (name: string, program: string) => void;
-
-function checkOut() {
-  const folder = checkOutVersion(PREVIOUS_RELEASE);
-  const remove = () => rmSync(folder, { recursive: true });
-  return { program: `${folder}/src/balsa.sh`, [Symbol.dispose]: remove };
-}
 
 async function found(operator: Operator, start: Start, program: string): Promise<Application> {
   for (const name of "abc") start(name, program);
@@ -35,9 +30,6 @@ async function rollThereAndBack(operator, application, start: Start, released: s
   }
   await application.verify();
 }
-
-const serve = (name: string, program: string) =>
-  `${commandOf(name, SERVE).replace("balsa", program)} --api ${apiOf(name)}`;
 
 describe.skipIf(!hasVersion(PREVIOUS_RELEASE))("from the last release and back", () => {
   procedure("a secure cluster needs no step", async (operator) => {
