@@ -16,11 +16,12 @@ import { checkOutVersion, hasVersion } from "../harness/earlier-version";
 import { freePort } from "../harness/ports";
 import { createSecureCluster } from "../harness/secure-cluster";
 import { grpcClient, httpClient } from "./leaks/connections";
-import { Application } from "./procedures/application";
+import { Application, HOUR_MS } from "./procedures/application";
 
 const RETRYING = { retriesErrors: true, intervalMs: 100 };
 const TTL_SECONDS = 20;
 const WRITERS = 6;
+const PRIORITIES = [5, 9, 0, 3];
 
 function createCluster(version, etcdPorts) {
   return createSecureCluster({
@@ -198,6 +199,49 @@ async function whileWatching(client, watches, scenario) {
   expect(failures).toEqual([]);
 }
 
+/** A queue with priorities, kept results and pauses, and its only worker. */
+async function openQueue(client, name) {
+  const queue = client.queue(name);
+  const started = new Set();
+  const handle = ({ id }) => {
+    started.add(id);
+    return `result of ${id}`;
+  };
+  const worker = await queue.work(handle, { keepMs: HOUR_MS, ttlMs: TTL_SECONDS * 1000 });
+  const completed = [];
+  const expectResult = async (id) => {
+    const end = await queue.result(id, { timeoutMs: EVENT_MS_MAX });
+    expect(end).toMatchObject({ state: "completed", result: `result of ${id}` });
+  };
+  return {
+    /** Jobs wait during `scenario`, and then run in the order of their priorities. */
+    async whilePaused(scenario) {
+      expect(await queue.pause()).toEqual({ ignoredBy: 0 });
+      const idOf = (priority) => `${completed.length}-${priority}`;
+      await queue.addMany(
+        PRIORITIES.map((priority) => ({ id: idOf(priority), value: 0, priority })),
+      );
+      await scenario();
+      const counts = { ready: PRIORITIES.length, active: 0 };
+      expect(await queue.status()).toMatchObject({ isPaused: true, counts });
+      await queue.resume();
+      const ids = PRIORITIES.toSorted().map(idOf);
+      await Promise.all(ids.map(expectResult));
+      completed.push(...ids);
+      expect([...started]).toEqual(completed);
+    },
+    /** Each result is still kept, and prevents a duplicate. */
+    async verify() {
+      expect(completed.length).toBeGreaterThan(PRIORITIES.length);
+      for (const id of completed) {
+        await expectResult(id);
+        expect(await queue.add(0, { id, once: true })).toEqual({ id, added: false });
+      }
+    },
+    [Symbol.asyncDispose]: () => worker.close(),
+  };
+}
+
 /** Each restarted node must enforce the accounts, and then leads for a while. */
 async function restartAll(cluster, targets, version) {
   for (const [at, node] of cluster.nodes.entries()) {
@@ -215,7 +259,7 @@ async function restartAll(cluster, targets, version) {
   }
 }
 
-test.skipIf(!hasVersion(PREVIOUS_RELEASE))("writes, locks and watches survive", async () => {
+test.skipIf(!hasVersion(PREVIOUS_RELEASE))("writes, locks, watches and jobs last", async () => {
   await using cleanup = new AsyncDisposableStack();
   const released = checkOutVersion(PREVIOUS_RELEASE);
   cleanup.defer(() => rmSync(released, { recursive: true, force: true }));
@@ -238,18 +282,25 @@ test.skipIf(!hasVersion(PREVIOUS_RELEASE))("writes, locks and watches survive", 
   await using releasedApplication = await Application.start(releasedClient, "released/");
   const watches = [watchOverHttp(client), watchOverHttp(releasedClient), watchOverGrpc(targets)];
   const writers = Array.from({ length: WRITERS }, (_, at) => createWriter(targets, `count/${at}`));
+  // One queue is paused throughout each roll, and the other is paused and resumed all the time.
+  await using held = await openQueue(client, "held");
+  await using busy = await openQueue(client, "busy");
+  const load = [...writers, () => busy.whilePaused(() => pause(RETRYING.intervalMs))];
+  const roll = (version) => held.whilePaused(() => restartAll(cluster, targets, version));
   const upgradeAndRollBack = async (expectCurrent) => {
     // These locks are handed over by the new version, and the outer ones after the rollback.
-    await whileBothLocked(targets, "inner", () => restartAll(cluster, targets, undefined));
+    await whileBothLocked(targets, "inner", () => roll(undefined));
     await expectCurrent();
     await releasedApplication.progress();
-    await restartAll(cluster, targets, released);
+    await roll(released);
   };
   await whileWatching(client, watches, (expectCurrent) =>
     whileBothLocked(targets, "outer", () =>
-      whileRepeating(writers, () => upgradeAndRollBack(expectCurrent)),
+      whileRepeating(load, () => upgradeAndRollBack(expectCurrent)),
     ),
   );
+  await held.verify();
+  await busy.verify();
   await application.verify();
   await releasedApplication.verify();
 });
