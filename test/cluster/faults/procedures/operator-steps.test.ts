@@ -1,11 +1,14 @@
 /** The steps of upgrades.md for nodes and procedures, from the files of the last release. */
 import { describe, expect } from "bun:test";
-import { readdirSync } from "node:fs";
+import { once } from "node:events";
+import { readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { connect } from "node:tls";
 import { PREVIOUS_RELEASE } from "../../../released/releases";
+import { credentialsOf } from "../../../support/certificates";
 import { until } from "../../../support/until";
 import { hasVersion } from "../../harness/earlier-version";
 import { HOUR_MS } from "./application";
-import { apiOf, ENDPOINTS, hostOf, procedure, read, ready } from "./named-cluster";
+import { apiOf, ENDPOINTS, hostOf, INSECURE, procedure, read, ready } from "./named-cluster";
 import { type Operator, section } from "./operator";
 import { checkOut, serve } from "./previous-release";
 
@@ -71,7 +74,7 @@ describe.skipIf(!hasVersion(PREVIOUS_RELEASE))("from the last release", () => {
     expect(await read(operator, apiOf("a"))).toBe("kept");
   });
 
-  procedure("a new node joins with http:// and without a redirect", async (operator) => {
+  procedure("a new node's --join, and an empty founder beside it", async (operator) => {
     using released = checkOut();
     await operator.run("echo first-password > password");
     const own = (name: string) =>
@@ -101,6 +104,18 @@ describe.skipIf(!hasVersion(PREVIOUS_RELEASE))("from the last release", () => {
       `BALSA_TOKEN=admin:first-password balsa members add 2 10.0.0.2:9080 --endpoints ${url}`,
     );
     await operator.settled(url, "12");
+
+    const foundAgain = async (names: string) => {
+      await operator.stop(names);
+      const command = `balsa serve ${own("a")} --cluster 1=10.0.0.1:9080 ${INSECURE}`;
+      operator.start("a", command, "rm -r a");
+    };
+    await foundAgain("a");
+    expect(await operator.exited("a")).not.toBe(0);
+    expect(operator.log("a")).toContain("recorded another disk for node 1");
+    await foundAgain("ab");
+    operator.clientOptions = {};
+    await operator.settled(url, "1");
   });
 
   procedure("daily backups, an empty node and a restore", async (operator) => {
@@ -140,7 +155,6 @@ describe.skipIf(!hasVersion(PREVIOUS_RELEASE))("from the last release", () => {
     const restored = operator.client(LOCAL);
     expect((await restored.get("key")).value).toBe("kept");
     await expect(restored.leases.renew(lease)).rejects.toMatchObject({ code: "lease_not_found" });
-    await restored.leases.revoke(lease);
     expect((await lock((await restored.leases.grant(HOUR_MS)).lease)).status).toBe(200);
   });
 
@@ -169,5 +183,91 @@ describe.skipIf(!hasVersion(PREVIOUS_RELEASE))("from the last release", () => {
     expect(await read(operator, apiOf("a"))).toBeUndefined();
     await expect(client.get("key")).rejects.toMatchObject({ code: "wrong_cluster" });
     expect(await client.get("key")).toBeNull();
+  });
+
+  procedure("a single node's default endpoint and directory", async (operator) => {
+    using released = checkOut();
+    operator.start("a", `${released.program} serve`);
+    await operator.client(LOCAL).set("key", "kept");
+    const typo = "BALSA_ENDPOINT=127.0.0.1:8081";
+    expect(await operator.run(`${typo} ${released.program} get key`)).toBe("kept");
+    expect(await operator.run(`${typo} balsa get key 2>&1`, 2)).toContain("BALSA_ENDPOINT");
+    expect(await operator.run("balsa get key")).toBe("kept");
+
+    await operator.stop("a", "SIGTERM");
+    const command = "balsa serve --name a --peers a=127.0.0.1:9080,b=127.0.0.1:9081";
+    await expectRefusal(operator, command, "has the data of a single node");
+    const [flag] = /--data \S+(?= to use it)/.exec(operator.log("refused"));
+    operator.start("a", `balsa serve ${flag}`);
+    expect(await read(operator, LOCAL)).toBe("kept");
+  });
+
+  procedure("only a rejoin of the last release deletes set-aside files", async (operator) => {
+    using released = checkOut();
+    const commandWith = (program: string) => (name: string) =>
+      `${serve(name, program)} --data ${name} ${program === "balsa" ? INSECURE : ""}`;
+    const identity = operator.path("c/identity.balsa");
+    /** Damages the node `c`, which then replaces itself. Returns its damaged identity file. */
+    const rejoin = async (program: string) => {
+      await operator.stop("c", "SIGTERM");
+      const bytes = readFileSync(identity);
+      bytes[30] ^= 1;
+      writeFileSync(identity, bytes);
+      operator.start("c", commandWith(program)("c"));
+      await operator.logs("c", "joining the cluster as node");
+      await operator.settled(apiOf("c"), "abc");
+      expect(await read(operator, apiOf("c"))).toBe("kept");
+      return bytes;
+    };
+    const isSetAside = (bytes: Buffer) =>
+      readdirSync(operator.path("c"))
+        .filter((name) => /^(kept|removed)-.*identity/.test(name))
+        .some((name) => bytes.equals(readFileSync(operator.path(`c/${name}`))));
+    for (const name of "abc") operator.start(name, commandWith(released.program)(name));
+    await operator.settled(apiOf("a"), "abc");
+    await operator.client(apiOf("c")).set("key", "kept");
+    const first = await rejoin(released.program);
+    await roll(operator, "abc", commandWith("balsa"));
+    const second = await rejoin("balsa");
+    expect([first, second].map(isSetAside)).toEqual([true, true]);
+    await roll(operator, "abc", commandWith(released.program));
+    await rejoin(released.program);
+    expect(isSetAside(second)).toBe(false);
+  });
+
+  procedure("an expired client certificate needs a renewal", async (operator) => {
+    using released = checkOut();
+    const { ca, cert, key } = credentialsOf({ hosts: ["127.0.0.1"] });
+    const files = Object.entries({ "tls-cert": cert, "tls-key": key, "tls-client-ca": ca });
+    for (const [flag, text] of files) writeFileSync(operator.path(flag), text);
+    const flags = files.map(([flag]) => `--${flag} ${flag}`).join(" ");
+    const credentials = (notAfter?: Date) =>
+      credentialsOf({ name: "app", isServer: false, ...(notAfter && { notAfter }) });
+    /** Opens a watch, and returns it once its certificate has expired. */
+    const watchBeyondExpiry = async () => {
+      const notAfter = new Date(Date.now() + 5_000);
+      const socket = connect({ host: "127.0.0.1", port: 8080, ...credentials(notAfter) });
+      const watch = { text: "", closed: once(socket, "close"), socket };
+      socket.on("data", (chunk) => {
+        watch.text += chunk;
+      });
+      socket.write("GET /v1/watch?key=key HTTP/1.1\r\nHost: localhost\r\n\r\n");
+      await Promise.race([once(socket, "data"), watch.closed]);
+      expect(watch.text).toStartWith("HTTP/1.1 200");
+      await until(() => Date.now() > notAfter.getTime() + 1_000, POLLING);
+      return watch;
+    };
+    operator.clientOptions = credentials();
+    operator.start("a", `${released.program} serve ${flags}`);
+    const before = await until(watchBeyondExpiry, POLLING);
+    await operator.client(LOCAL).set("key", "after the expiry");
+    await until(() => before.text.includes("after the expiry"), POLLING);
+    before.socket.destroy();
+
+    await operator.stop("a", "SIGTERM");
+    operator.start("a", `balsa serve ${flags}`);
+    const { socket } = await until(watchBeyondExpiry, POLLING);
+    await until(() => socket.destroyed, POLLING);
+    expect(await read(operator, LOCAL)).toBe("after the expiry");
   });
 });
