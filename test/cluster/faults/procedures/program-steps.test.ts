@@ -1,13 +1,14 @@
 /**
- * The steps of upgrades.md for programs and scripts. Each runs against a cluster of the last release,
- * and again after its upgrade. It compares the usage of that release with the one after the step.
+ * The steps of upgrades.md for programs and scripts. Each runs against a cluster of the last
+ * release, and again after its upgrade. It compares the earlier usage with the one after the step.
  */
 import { describe, expect } from "bun:test";
+import { mkdirSync, writeFileSync } from "node:fs";
 import { z } from "zod";
 import { asStored, type Client, createClient } from "../../../../src/client";
 import { projectRoot } from "../../../architecture/source";
 import { PREVIOUS_RELEASE } from "../../../released/releases";
-import { EVENT_MS_MAX } from "../../../support/timeouts";
+import { EVENT_MS_MAX, realMs } from "../../../support/timeouts";
 import { until } from "../../../support/until";
 import { hasVersion } from "../../harness/earlier-version";
 import { HOUR_MS } from "./application";
@@ -140,11 +141,31 @@ const post = (url: string, body: object, headers = {}) =>
 const expectCode = (call: Promise<unknown>, code: string) =>
   expect(call).rejects.toMatchObject({ code });
 
+/** Aborts `write` when the cluster has applied it. Returns the error's key, and the client. */
+async function loseResponse(
+  token: string,
+  write: (client: Client, signal: AbortSignal) => Promise<unknown>,
+) {
+  const controller = new AbortController();
+  const losing = async (url, init) => {
+    const response = await fetch(url, init);
+    if (init.method === "GET" || !response.ok || controller.signal.aborted) return response;
+    controller.abort();
+    throw new Error("the response was lost");
+  };
+  const client = createClient({ ...OPTIONS, token, surroundings: { fetch: losing } });
+  const { facts } = await write(client, controller.signal).catch((error) => error);
+  expect(facts.outcome).toBe("unknown");
+  return { idempotencyKey: facts.idempotencyKey, writer: client };
+}
+
 const PROGRAM_STEPS: Record<string, Step> = {
   async "http:// in a client's endpoints"({ createOld, key, old, client }) {
     const bare = { ...OPTIONS, endpoints: ENDPOINTS };
     await createOld(bare).set(key, 1);
-    await expect(createClient(bare).set(key, 2, { timeoutMs: 5_000 })).rejects.toThrow();
+    await expect(createClient(bare).set(key, 2, { timeoutMs: realMs(5_000) })).rejects.toThrow(
+      "http://",
+    );
     for (const each of [old, client]) expect((await each.get(key)).value).toBe(1);
   },
 
@@ -153,6 +174,16 @@ const PROGRAM_STEPS: Record<string, Step> = {
       operator.run(`balsa report report.html --force --timeout 60s --endpoints ${urls} 2>&1`);
     expect(await report(URLS.slice(0, 1))).toContain("--endpoints");
     expect(await report(URLS)).not.toContain("--endpoints");
+  },
+
+  async "a .env file in UTF-16"({ key, old, operator, released }) {
+    mkdirSync(operator.path(key));
+    writeFileSync(operator.path(`${key}/.env`), `\uFEFFBALSA_TOKEN=${OPTIONS.token}\n`, "utf16le");
+    const set = (program: string) => `cd ${key}; unset BALSA_TOKEN; ${program} set ${key} written`;
+    await operator.run(set(`! ${released.program}`));
+    expect(await old.get(key)).toBeNull();
+    await operator.run(set("balsa"));
+    expect((await old.get(key)).value).toBe("written");
   },
 
   async "asStored around a schema with catch"({ client, key, old }) {
@@ -198,6 +229,15 @@ const PROGRAM_STEPS: Record<string, Step> = {
     await expect(limit(createClient, HOUR_MS)).rejects.toThrow("does not have permission");
     await client.accounts.setRole(key, { permissions: [{ access: "readwrite", prefix: key }] });
     expect((await limit(createClient, HOUR_MS)).resetMs).toBeLessThanOrEqual(HOUR_MS);
+  },
+
+  async "a ban with touch"({ client, key, old }) {
+    const options = { limit: 1, windowMs: HOUR_MS };
+    await old.rateLimit(key, options);
+    await client.touch(key, { ttlMs: 24 * HOUR_MS });
+    const { allowed, resetMs } = await client.rateLimit(key, options);
+    expect(allowed).toBe(false);
+    expect(resetMs).toBeGreaterThan(23 * HOUR_MS);
   },
 
   async "a listed role without its etag"({ isUpgraded, key, old }) {
@@ -252,26 +292,27 @@ const PROGRAM_STEPS: Record<string, Step> = {
     expect(await embed(SITE)).toBe(200);
   },
 
+  async "a limit on the repeats of a write"({ client, key }) {
+    const { token } = await client.accounts.add({ name: key, read: [key], write: [key] });
+    const { idempotencyKey, writer } = await loseResponse(token, (each, signal) =>
+      each.set(key, 1, { signal }),
+    );
+    await client.accounts.remove(key);
+    for (let attempt = 0; attempt < 2; attempt++) {
+      const repeat = writer.set(key, 1, { idempotencyKey });
+      await expect(repeat).rejects.toMatchObject({ facts: { outcome: "unknown" } });
+    }
+  },
+
   async "a repeated add with the error's key"({ client, key, old }) {
-    const controller = new AbortController();
-    const losesResponse = async (url, init) => {
-      const response = await fetch(url, init);
-      if (init.method !== "POST" || !response.ok) return response;
-      controller.abort();
-      throw new Error("the response was lost");
-    };
-    const producer = createClient({ ...OPTIONS, surroundings: { fetch: losesResponse } });
-    const { signal } = controller;
-    const { facts } = await producer
-      .queue(key)
-      .add("mail", { signal })
-      .catch((error) => error);
-    expect(facts.outcome).toBe("unknown");
+    const { idempotencyKey } = await loseResponse(OPTIONS.token, (producer, signal) =>
+      producer.queue(key).add("mail", { signal }),
+    );
     const worker = await old.queue(key).work(() => {});
     const isEmpty = async () => Object.values(await old.queue(key).counts()).every((n) => n === 0);
     await until(isEmpty, POLLING);
     await worker.close();
-    await client.queue(key).add("mail", { idempotencyKey: facts.idempotencyKey });
+    await client.queue(key).add("mail", { idempotencyKey });
     expect(await isEmpty()).toBe(true);
   },
 
