@@ -155,7 +155,11 @@ describe.skipIf(!hasVersion(PREVIOUS_RELEASE))("from the last release", () => {
     const restored = operator.client(LOCAL);
     expect((await restored.get("key")).value).toBe("kept");
     await expect(restored.leases.renew(lease)).rejects.toMatchObject({ code: "lease_not_found" });
-    expect((await lock((await restored.leases.grant(HOUR_MS)).lease)).status).toBe(200);
+    // The lock is free only when the old lease is gone, which would otherwise take its TTL.
+    const next = await restored.leases.grant(HOUR_MS);
+    expect((await lock(next.lease)).status).toBe(409);
+    await restored.leases.revoke(lease);
+    expect((await lock(next.lease)).status).toBe(200);
   });
 
   procedure("a single node's rollback and reset", async (operator) => {
