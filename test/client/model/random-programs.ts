@@ -152,8 +152,13 @@ function essentials(result) {
   if ("visits" in result) return Object.entries(result).sort();
   const { deleted, expires_in_ms, key, succeeded, value, version } = result;
   const hours = expires_in_ms && Math.round(expires_in_ms / HOUR_MS);
-  const shown = value instanceof Uint8Array ? `bytes ${Buffer.from(value).toString("hex")}` : value;
-  return { key, version, hours, deleted, succeeded, value: shown };
+  return { key, version, hours, deleted, succeeded, value: comparable(value) };
+}
+
+/** The order of fields does not count, because `update` puts the hidden ones last. */
+function comparable(value) {
+  if (value instanceof Uint8Array) return `bytes ${Buffer.from(value).toString("hex")}`;
+  return value?.constructor === Object ? Object.entries(value).sort() : value;
 }
 
 /**

@@ -25,6 +25,8 @@ const byBytes = (left, right) => Buffer.compare(Buffer.from(left), Buffer.from(r
 
 /** Has the calls of a namespace. All namespaces of one model share `items`. */
 export class StoreModel {
+  readonly #keysWithHiddenFields = new Set();
+
   constructor(
     readonly items = new Map(),
     readonly prefix = "",
@@ -37,6 +39,7 @@ export class StoreModel {
 
   get(key) {
     const item = this.items.get(this.prefix + key);
+    if (this.hasSchema && item?.value?.hidden) this.#keysWithHiddenFields.add(this.prefix + key);
     return item === undefined ? null : { key, ...item, value: this.#read(item.value) };
   }
 
@@ -104,7 +107,11 @@ export class StoreModel {
   /** The programs' functions write only valid values, and their nested calls only read. */
   async transact(work) {
     const items = new Map(this.items);
-    const result = await work(new StoreModel(items, this.prefix, this.hasSchema));
+    const tx = new StoreModel(items, this.prefix, this.hasSchema);
+    const result = await work(tx);
+    // The programs' transactions set numbers, which erase any field that a read has hidden.
+    const isReplaced = (key) => items.has(key) && items.get(key) !== this.items.get(key);
+    if ([...tx.#keysWithHiddenFields].some(isReplaced)) throw new ModelError("invalid_value");
     this.items.clear();
     for (const [key, item] of items) this.items.set(key, item);
     return result;

@@ -42,7 +42,8 @@ describe.skipIf(!hasVersion(PREVIOUS_RELEASE))("from the last release", () => {
       echo first-password > password`);
     const withFiles = (program: string) => (name: string) =>
       `${serve(name, program)} --data data/${name} --admin-password-file password \
-        --tls-cert certs/node-${name}.crt --tls-key certs/node-${name}.key --peer-tls-ca certs/ca.crt`;
+        --tls-cert certs/node-${name}.crt --tls-key certs/node-${name}.key \
+        --peer-tls-ca certs/ca.crt`;
     const withFolder = (name: string) =>
       `${serve(name, "balsa")} --data data/${name} --certs certs/nodes/${name}`;
     for (const name of "abc") operator.start(name, withFiles(released.program)(name));
@@ -78,10 +79,12 @@ describe.skipIf(!hasVersion(PREVIOUS_RELEASE))("from the last release", () => {
     using released = checkOut();
     await operator.run("echo first-password > password");
     const own = (name: string) =>
-      `--id ${hostOf(name)} --api ${apiOf(name)} --peer ${apiOf(name).replace("8080", "9080")} --data ${name}`;
+      `--id ${hostOf(name)} --api ${apiOf(name)} \
+        --peer ${apiOf(name).replace("8080", "9080")} --data ${name}`;
     operator.start(
       "a",
-      `${released.program} serve ${own("a")} --cluster 1=10.0.0.1:9080 --admin-password-file password`,
+      `${released.program} serve ${own("a")} --cluster 1=10.0.0.1:9080 \
+        --admin-password-file password`,
     );
     operator.clientOptions = { token: "admin:first-password" };
     const url = `http://${apiOf("a")}`;
@@ -93,7 +96,8 @@ describe.skipIf(!hasVersion(PREVIOUS_RELEASE))("from the last release", () => {
     });
     const join = async (address: string, advice?: string) => {
       await operator.stop("b");
-      const command = `balsa serve ${own("b")} --insecure plain-clients,plain-peers --join ${address}`;
+      const command = `balsa serve ${own("b")} --insecure plain-clients,plain-peers \
+        --join ${address}`;
       operator.start("b", command, "export BALSA_TOKEN=admin:first-password");
       if (advice) await operator.logs("b", advice);
     };
