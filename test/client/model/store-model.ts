@@ -25,7 +25,7 @@ const byBytes = (left, right) => Buffer.compare(Buffer.from(left), Buffer.from(r
 
 /** Has the calls of a namespace. All namespaces of one model share `items`. */
 export class StoreModel {
-  readonly #keysWithHiddenFields = new Set();
+  readonly #keysReadChanged = new Set();
 
   constructor(
     readonly items = new Map(),
@@ -39,7 +39,7 @@ export class StoreModel {
 
   get(key) {
     const item = this.items.get(this.prefix + key);
-    if (this.hasSchema && item?.value?.hidden) this.#keysWithHiddenFields.add(this.prefix + key);
+    if (this.hasSchema && item?.value?.price) this.#keysReadChanged.add(this.prefix + key);
     return item === undefined ? null : { key, ...item, value: this.#read(item.value) };
   }
 
@@ -109,9 +109,9 @@ export class StoreModel {
     const items = new Map(this.items);
     const tx = new StoreModel(items, this.prefix, this.hasSchema);
     const result = await work(tx);
-    // The programs' transactions set numbers, which erase any field that a read has hidden.
+    // The programs' transactions set numbers, which erase what a read has hidden or converted.
     const isReplaced = (key) => items.has(key) && items.get(key) !== this.items.get(key);
-    if ([...tx.#keysWithHiddenFields].some(isReplaced)) throw new ModelError("invalid_value");
+    if ([...tx.#keysReadChanged].some(isReplaced)) throw new ModelError("invalid_value");
     this.items.clear();
     for (const [key, item] of items) this.items.set(key, item);
     return result;
