@@ -3,6 +3,7 @@
  * afterwards, and each query of the shipped dashboard returns data.
  */
 import { describe, expect, test } from "bun:test";
+import { randomBytes } from "node:crypto";
 import {
   cpSync,
   mkdirSync,
@@ -508,11 +509,12 @@ describe.skipIf(!hasPrometheus)("Prometheus", () => {
   test.skipIf(!mayMount)("alerts on a full disk", () =>
     withSmallDisks({ ids: [1], size: "size=28m" }, async (cluster) => {
       await using prometheus = await scrape(cluster);
-      const value = "x".repeat(256 * 1024);
+      // A snapshot would free the disk if the data could be compressed, or were smaller than it.
+      const value = () => randomBytes(256 * 1024);
       await expectAlerts(prometheus, RAISED_BY.fullDisk, {
         cause: () =>
           cluster.withClient(cluster.node(2), async (client) => {
-            for (let count = 0; count < 80; count++) await client.set(`k${count}`, value);
+            for (let count = 0; count < 120; count++) await client.set(`k${count}`, value());
           }),
         cure: () => expect(resizeDisk(cluster.node(1), "size=128m")).toBe(true),
       });

@@ -38,8 +38,13 @@ async function readState(cluster: Cluster, lease: string) {
   const client = createClientFor(cluster);
   const items = await Array.fromAsync(client.list({ prefix: "k/" }));
   const { keys, ttl_ms } = await client.leases.get(lease);
-  const get = async (path: string): Promise<unknown> =>
-    (await fetch(`http://127.0.0.1:${cluster.node(1).apiPort}${path}`)).json();
+  const get = async (path: string): Promise<unknown> => {
+    const response = await fetch(`http://127.0.0.1:${cluster.node(1).apiPort}${path}`);
+    // An etag is computed, and the previous release has none.
+    return JSON.parse(await response.text(), (name, value) =>
+      name === "etag" ? undefined : value,
+    );
+  };
   return {
     items: items.map(({ expires_in_ms, ...item }) => ({ ...item, hasTtl: !!expires_in_ms })),
     lease: { keys, ttl_ms },
