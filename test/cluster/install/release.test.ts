@@ -112,7 +112,10 @@ describe("the release", () => {
   test("has the license notices of what each file and the image contain", async () => {
     const packed = (file: string, path: string) =>
       run(folder, "tar", "-xOf", file, `package/${path}`);
-    expect(noticedNames(await packed(client, NOTICES_FILE))).toEqual(["eventsource-parser"]);
+    expect(noticedNames(await packed(client, NOTICES_FILE))).toEqual([
+      "@noble/hashes",
+      "eventsource-parser",
+    ]);
     const libraries = ["commander", "elkjs", "elysia", "memoirist", "swagger-ui-dist", "uplot"];
     const names = noticedNames(await packed(full, `dist/${NOTICES_FILE}`));
     expect(names).toEqual(expect.arrayContaining(libraries));
