@@ -186,7 +186,9 @@ test.skipIf(!hasBrowser)(
         await expectMousePansAndZooms(page);
 
         // The follower states are at the other end of the chart.
-        await page.locator(".panel-chart .choice input:not(:checked) + span").first().click();
+        const { role } = await (await fetch(`${nodes.urlOf("a")}/cluster/status`)).json();
+        const follower = role === "Leader" ? "Node b" : "Node a";
+        await page.locator(".panel-chart .choice").getByText(follower).click();
         await waitForElement(page, '.state[data-lit="true"][data-state="follower"]');
         await waitUntilInView(page);
         await page.locator(".zoom-frame").press("0");
