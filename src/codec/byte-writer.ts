@@ -55,8 +55,8 @@ export const UTF8_BYTES_PER_UNIT_MAX = 3;
 /** Initial buffer size in bytes. A buffer above `CAPACITY_KEPT` shrinks to it when emptied. */
 const CAPACITY_MIN = 4 * 1024;
 const CAPACITY_KEPT = 1024 * 1024;
-/** From this length on, measuring a text is cheaper than encoding it to a temporary array. */
-const LONG_TEXT_UNITS = 1024;
+/** From this length on, the runtime's encoder is cheaper than a loop, although it needs a view. */
+const LONG_TEXT_UNITS = 64;
 
 const encoder = new TextEncoder();
 const ASCII = /^\p{ASCII}*$/u;

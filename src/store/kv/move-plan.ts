@@ -40,6 +40,15 @@ export interface MovePlan {
   readonly next: Key | null;
 }
 
+/**
+ * The plans of the last transaction with moves that created a revision, `at`. Its results are
+ * usually read next, which then needs no second selection.
+ */
+export const lastPlans = new WeakMap<
+  KvState,
+  { readonly at: Revision; readonly plans: readonly MovePlan[] }
+>();
+
 /** Plans the moves among the operations of the chosen branches, in their order. */
 export function* planMoves(
   state: KvState,

@@ -46,6 +46,19 @@ test.each([
   },
 );
 
+const del = (key, end = null) => ({ op: "delete", key, end, wantsPrevious: false });
+
+test.each([
+  ["existing keys", [del("a"), del("b"), del("c")], [1, 1, 1]],
+  ["an absent key", [del("a"), del("x"), del("c")], [1, 0, 1]],
+  ["one key twice", [del("a"), del("a"), del("c")], [1, 0, 1]],
+  ["a range, with as many keys as steps", [del("x"), del("a", "c")], [0, 2]],
+])("counts the deletions of %s", (_, deletes, counts) => {
+  const { apply, run } = store();
+  apply(txn([], [put("b"), put("c")]));
+  expect(run(txn([], deletes)).results.map(({ deleted }) => deleted)).toEqual(counts);
+});
+
 test("reports nested branches also on a node that has not applied the entry", () => {
   const one = txn([], [txn([exists("b")], [], [txn([], [put("b")])]), txn([exists("a")], [])]);
   const stored = store().apply(one);
