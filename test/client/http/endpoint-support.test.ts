@@ -25,7 +25,7 @@ describe("the announcement", () => {
       const announced = (await send("GET", path)).headers.get("x-balsa-supports");
       expect(announced).toBe(
         `level=${LEVEL_MAX}, max-txn-ops=7, max-request-bytes=4096, ` +
-          "batch-stream=1, batch-decline=1",
+          "batch-omit=1, batch-stream=1, batch-decline=1",
       );
     }
   });

@@ -86,6 +86,34 @@ test.each([
   expect(stage.drain()).toEqual(["first", ...range(21).filter((at) => at !== 10)]);
 });
 
+test("a taken ID does not change the order of a burst", () => {
+  using stage = setUp();
+  stage.settle(stage.queue.add("taken", { id: "3", delayMs: 1e6 }));
+  const runs: unknown[] = [];
+  stage.settle(stage.queue.work(({ value }) => void runs.push(value)));
+  const intercept: Intercept = (_, send) => send().finally(() => producer.host.sleep(5));
+  const producer = stage.spawn({ batching: true, intercept });
+  stage.settle(producer.queue.counts());
+  stage.all(range(100).map((at) => producer.queue.add(at, at === 3 ? { id: "3" } : {})));
+  stage.until(() => runs.length === 99);
+  expect(runs).toEqual(range(100).filter((at) => at !== 3));
+});
+
+test.each([
+  ["announces it", undefined, 4, 4],
+  ["does not announce it", unannounced, 0, 4],
+  ["refuses it", (body, send) => send(body.replaceAll("omit_results", "x") || undefined), 4, 8],
+])("omitting results adds each job once if the node %s", (_, intercept, omitting, shared) => {
+  using stage = setUp();
+  const { queue } = stage.spawn({ batching: true, intercept });
+  stage.settle(queue.counts());
+  for (const _ of range(2)) expect(stage.burst(queue, 100).every(({ added }) => added)).toBe(true);
+  const lines = stage.requests.flatMap((body) => body.split("\n")).filter(isShared);
+  expect(lines).toHaveLength(shared);
+  expect(lines.filter((line) => line.includes("omit_results"))).toHaveLength(omitting);
+  expect(stage.settle(stage.queue.counts()).ready).toBe(200);
+});
+
 test("calls with another queue, timeout or signal do not share", () => {
   using stage = setUp();
   const { client, queue } = stage.spawn(onShared(hangUp));
