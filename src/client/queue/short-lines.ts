@@ -24,7 +24,8 @@ export function exchangeCall(calls: Calls, line: ExchangeLine, key: string): Cal
   return shortCall(key, general, {
     isMissing: () => calls.supportOf().exchanges.isMissing,
     encode() {
-      const fields = `${JSON.stringify(line).slice(1, -1)},"idempotency_key":${JSON.stringify(key)}`;
+      const members = JSON.stringify(line).slice(1, -1);
+      const fields = `${members},"idempotency_key":${JSON.stringify(key)}`;
       return fields.length > BATCHED_LENGTH_MAX ? null : fields;
     },
     onRefused: (endpoint) => calls.supportOf(endpoint).exchanges.record("refused"),
