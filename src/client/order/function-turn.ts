@@ -230,7 +230,8 @@ export class FunctionTurn extends Turn implements Caller {
 
   private findEarlierWrite(accesses: readonly Access[]): Turn | undefined {
     for (const access of accesses) {
-      const blocker = this.order.writes.find(access, (list) =>
+      const writes = this.order.writesFor(access);
+      const blocker = writes.find(access, (list) =>
         list.findBefore(this, (earlier) => earlier.blocks(this)),
       );
       if (blocker !== undefined) return blocker;

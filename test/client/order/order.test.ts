@@ -71,6 +71,23 @@ describe.each([true, false])("with batching: %p", (batching) => {
     ]);
   });
 
+  test("a job with a random ID keeps its place among the calls on prefixes", async () => {
+    const { all, client, refuse } = setUp({ batching });
+    const queue = client.queue("q");
+    const counts = [
+      () => client.count("q/jobs/"),
+      () => client.transact((tx) => tx.count("q/jobs/")),
+    ];
+    for (const [at, count] of counts.entries()) {
+      // The add needs a second attempt, so a call that did not wait would overtake it.
+      refuse(noLeader("none"), 1);
+      expect(await all([queue.add(1), count()])).toMatchObject([{ added: true }, at + 1]);
+    }
+    refuse(noLeader("none"), 1);
+    const results = await all([client.deletePrefix("q/"), queue.add(1), client.count("q/jobs/")]);
+    expect(results).toMatchObject([{ deleted: 4 }, { added: true }, 1]);
+  });
+
   test("a retried write stays before the later ones", async () => {
     const { all, increments, network, refuse } = setUp({ batching });
     refuse(overloaded("busy"), 2, 5, 6);
