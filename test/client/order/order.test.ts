@@ -1,5 +1,5 @@
 /** The calls of one client take effect in the order in which they were made. */
-import { describe, expect, spyOn, test } from "bun:test";
+import { describe, expect, mock, spyOn, test } from "bun:test";
 import { AsyncResource } from "node:async_hooks";
 import { type ClientOptions, createClient, JsonText } from "../../../src/client";
 import {
@@ -74,15 +74,14 @@ describe.each([true, false])("with batching: %p", (batching) => {
   test("a job with a random ID keeps its place among the calls on prefixes", async () => {
     const { all, client, refuse } = setUp({ batching });
     const queue = client.queue("q");
-    const counts = [
-      () => client.count("q/jobs/"),
-      () => client.transact((tx) => tx.count("q/jobs/")),
-    ];
+    const countInTransaction = mock((tx) => tx.count("q/jobs/"));
+    const counts = [() => client.count("q/jobs/"), () => client.transact(countInTransaction)];
     for (const [at, count] of counts.entries()) {
       // The add needs a second attempt, so a call that did not wait would overtake it.
       refuse(noLeader("none"), 1);
       expect(await all([queue.add(1), count()])).toMatchObject([{ added: true }, at + 1]);
     }
+    expect(countInTransaction).toHaveBeenCalledTimes(1);
     refuse(noLeader("none"), 1);
     const results = await all([client.deletePrefix("q/"), queue.add(1), client.count("q/jobs/")]);
     expect(results).toMatchObject([{ deleted: 4 }, { added: true }, 1]);
