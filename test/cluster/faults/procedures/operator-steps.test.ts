@@ -122,6 +122,32 @@ describe.skipIf(!hasVersion(PREVIOUS_RELEASE))("from the last release", () => {
     await operator.settled(url, "1");
   });
 
+  procedure("--accept-plain needs the exceptions, and http:// in --join", async (operator) => {
+    using released = checkOut();
+    await operator.run(`${released.program} certs 1=10.0.0.1,2=10.0.0.2
+      echo first-password > password`);
+    const own = (name: string) =>
+      `--id ${hostOf(name)} --api ${apiOf(name)} --peer ${apiOf(name).replace("8080", "9080")} \
+        --data ${name} --accept-plain yes --peer-tls-ca certs/ca.crt \
+        --tls-cert certs/node-${hostOf(name)}.crt --tls-key certs/node-${hostOf(name)}.key`;
+    const founder = `serve ${own("a")} --cluster 1=10.0.0.1:9080 --admin-password-file password`;
+    const exceptions = "plain-clients,plain-peers";
+    operator.start("a", `${released.program} ${founder}`);
+    operator.clientOptions = { token: "admin:first-password" };
+    const url = `http://${apiOf("a")}`;
+    await operator.client(url).set("key", "kept");
+
+    await operator.stop("a", "SIGTERM");
+    await expectRefusal(operator, `balsa ${founder}`, exceptions);
+    operator.start("a", `balsa ${founder}`, `export BALSA_INSECURE=${exceptions}`);
+    expect(await read(operator, url)).toBe("kept");
+
+    const variables = `export BALSA_INSECURE=${exceptions} BALSA_TOKEN=admin:first-password`;
+    operator.start("b", `balsa serve ${own("b")} --join ${url}`, variables);
+    await operator.run(`${variables}; balsa members add 2 10.0.0.2:9080 --endpoints ${url}`);
+    await operator.settled(url, "12");
+  });
+
   procedure("daily backups, an empty node and a restore", async (operator) => {
     using released = checkOut();
     const flags = "--id 1 --cluster 1=127.0.0.1:9080 --backup-to backups --backup-every 1s";
