@@ -45,7 +45,7 @@ export interface Origin extends Ticket {
 export interface Receipt extends Origin {
   /** How many transactions the cluster has decided. */
   readonly step: number;
-  /** The idempotency key of the next one, which may have been applied, or its marker if shared. */
+  /** The idempotency key of the next one, which may have been applied, and its marker if shared. */
   readonly key: string;
   readonly limits: GroupLimits;
   readonly progress: readonly JobProgress[];

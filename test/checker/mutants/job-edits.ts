@@ -1,6 +1,7 @@
 /** Bugs in the calls that add, find and change the jobs of a queue. */
 import { TransactionState } from "../../../src/client/keys/transact-state";
 import { Adder } from "../../../src/client/queue/jobs";
+import type { Receipt } from "../../../src/client/queue/receipt";
 import { StateSearch } from "../../../src/client/queue/search";
 import { TransactionQueue } from "../../../src/client/queue/transaction-queue";
 import { JOB_EDITS } from "../check-names";
@@ -18,13 +19,31 @@ export const editingJobs: Script = {
   },
 };
 
+/** The queue is deleted again and again, also between a lost response and its repeat. */
+const deletingQueue: Script = {
+  seedsMax: 10,
+  play(stage) {
+    const { cluster, programs } = stage.run;
+    const deleter = programs.start("deleter", async (host) => {
+      const client = programs.client(host, cluster.first);
+      for (;;) {
+        await host.sleep(200);
+        await client.deletePrefix("edited/").catch(programs.tolerateWrite);
+      }
+    });
+    editingJobs.play(stage);
+    deleter.kill();
+  },
+};
+
 type Method = (this: unknown, ...args: never[]) => unknown;
 
 /** A mutant that replaces a method. `change` gets a function that calls the original. */
 const mutant = (
   [id, bug]: readonly [string, string],
   [owner, name]: readonly [object, string],
-  change: (proceed: () => unknown) => unknown,
+  change: (proceed: (...others: unknown[]) => unknown, ...args: never[]) => unknown,
+  script = editingJobs,
 ): Mutant => ({
   id,
   bug,
@@ -37,11 +56,13 @@ const mutant = (
       (original) =>
         function (...args) {
           countCall();
-          return change(() => original.apply(this, args));
+          const proceed = (...others: unknown[]) =>
+            Reflect.apply(original, this, others.length > 0 ? others : args);
+          return change(proceed, ...args);
         },
     ),
   ],
-  script: editingJobs,
+  script,
 });
 
 export const jobEditMutants: readonly Mutant[] = [
@@ -73,6 +94,13 @@ export const jobEditMutants: readonly Mutant[] = [
     ["shared-add-ignores-marker", "The repeat of a shared add sends its job without the marker."],
     [Adder.prototype, "continueShared"],
     async () => {},
+  ),
+  mutant(
+    ["shared-add-trusts-marker", "The repeat of a shared add misses that its marker was deleted."],
+    [Adder.prototype, "continueShared"],
+    (proceed, receipt: Receipt, options) =>
+      proceed({ ...receipt, key: receipt.key.replace("+", "+other-") }, options),
+    deletingQueue,
   ),
   mutant(
     ["edited-job-keeps-state", "A job that is rescheduled or canceled keeps its old state."],

@@ -1,5 +1,5 @@
 /** Concurrent calls of `add` that share a transaction. */
-import { expect, test } from "bun:test";
+import { expect, mock, test } from "bun:test";
 import { JsonText } from "../../../src/client";
 import { BATCHED_BYTES_MAX } from "../../../src/client/model/limits";
 import { SHARED_JOBS_MIN } from "../../../src/client/queue/shared-adds";
@@ -174,6 +174,59 @@ test("a repeat is refused once its marker may have expired", () => {
   const [error] = stage.all([late.add(0, key)]);
   expect(error).toMatchObject({ code: "session_expired", facts: { outcome: "unknown", ...key } });
   expect([stage.drain(), stage.markers()]).toEqual([[], 0]);
+});
+
+test.each([
+  ["a random key", 0],
+  ["a session", 20],
+])("with %s, a repeat adds no job again after the queue was deleted", (_, earlierWrites) => {
+  using stage = setUp();
+  const { client, queue } = stage.spawn(onShared((send) => send().then(hangUp)));
+  for (const at of range(earlierWrites)) stage.settle(client.set("key", at));
+  const [{ facts }] = stage.burst(queue, 10, { timeoutMs: 500 });
+  expect(stage.drain()).toEqual(range(10));
+  stage.settle(stage.client.deletePrefix("q/"));
+  const key = { idempotencyKey: facts.idempotencyKey };
+  for (const producer of [queue, stage.spawn().queue]) {
+    const [error] = stage.all([producer.add(0, key)]);
+    expect(error).toMatchObject({ code: "session_expired", facts: { outcome: "unknown", ...key } });
+  }
+  expect(stage.drain()).toEqual([]);
+});
+
+test("a fence outlasts the deletion of the queue", () => {
+  using stage = setUp();
+  let sendLate: () => Promise<Response>;
+  const postpone = (send) => {
+    sendLate = send;
+    return hangUp();
+  };
+  const errors = stage.burst(stage.spawn(onShared(postpone)).queue, 10, { timeoutMs: 500 });
+  const repeat = (value: number) =>
+    stage.spawn().queue.add(value, { idempotencyKey: errors[value].facts.idempotencyKey });
+  stage.settle(repeat(3));
+  expect(stage.drain()).toEqual([3]);
+  stage.settle(stage.client.deletePrefix("q/"));
+  expect(stage.settle(sendLate()).ok).toBe(false);
+  expect(stage.all([repeat(3), repeat(4)])).toMatchObject([{ added: true }, { added: true }]);
+  expect(stage.drain()).toEqual([4]);
+});
+
+test("a repeat succeeds after an alarm that has refused its fence", () => {
+  using stage = setUp();
+  const [{ facts }] = stage.burst(stage.spawn(onShared(hangUp)).queue, 10, { timeoutMs: 500 });
+  const key = { idempotencyKey: facts.idempotencyKey };
+  const [, sharedKey] = /\+(.*?)@/.exec(key.idempotencyKey);
+  const { host } = stage.spawn();
+  const refuse = mock(() => refusal("corrupt_alarm", 503));
+  const fetch = (url, init) =>
+    new Headers(init.headers).get("idempotency-key") === sharedKey
+      ? refuse()
+      : host.surroundings.fetch(url, init);
+  const { queue } = stage.spawn({ surroundings: { ...host.surroundings, fetch } });
+  expect(stage.settle(queue.add(0, key)).added).toBe(true);
+  expect(refuse).toHaveBeenCalledTimes(1);
+  expect(stage.drain()).toEqual([0]);
 });
 
 test("a repeat fences a shared transaction that arrives after it", () => {
