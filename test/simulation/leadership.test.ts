@@ -37,6 +37,18 @@ function keepWriting(kit, { ms, everyMs = 250, on = undefined }, check = () => {
   }
 }
 
+test("a stop notice that arrives after the restart does not keep its sender from leading", () => {
+  const { kit, leader, followers } = start();
+  const [node] = followers;
+  kit.cluster.network.clog(node.id, leader.id, 1000);
+  node.process.run(() => inspect(node).departures.sendNotice());
+  kit.kill(node);
+  kit.boot(node);
+  kit.run(3000);
+  kit.transfer(node).wait();
+  expect(kit.leader()).toBe(node);
+});
+
 test.each([
   ["leadership moves to a voter with a higher priority", preferredReturns],
   ["a failed transfer to that voter is repeated", secondAttempt],
