@@ -5,6 +5,7 @@ import { textToKey } from "../../../src/model/key";
 import { trusted } from "../../../src/simulation/cluster/pending-request";
 import { toCommand, type WriteCall } from "../../../src/simulation/cluster/write-call";
 import type { SimulatedNode } from "../../../src/simulation/node/node";
+import { KEPT_PREFIX } from "../../../src/store/directory/kept-files";
 import { inspect } from "../../support/inspect";
 import { FULL_DISK_LIVENESS } from "../check-names";
 import { scaledMs } from "../conditions";
@@ -37,7 +38,7 @@ export function checkSuccessorElected(run: Run, core: readonly SimulatedNode[]):
   );
   if (full === null || others.length < majority(configuration.voters.length)) return;
   if (isQuotaFull(run, HUGE_CHARS)) return;
-  full.disk.capacityBytes = full.disk.usedBytes;
+  fillDisk(full);
   let writeResult: unknown = "not answered";
   const retryUntilOk = (): void =>
     full.ask(
@@ -54,7 +55,7 @@ export function checkSuccessorElected(run: Run, core: readonly SimulatedNode[]):
     const hasFreeSpace = full.running?.log.hasFreeSpace ?? false;
     hasDetected ||= !hasFreeSpace;
     // A snapshot may free space before the write arrives. Keep the disk full until it is noticed.
-    if (!hasDetected) full.disk.capacityBytes = full.disk.usedBytes;
+    if (!hasDetected) fillDisk(full);
     const leader = cluster.leader();
     // A leader that has freed enough space since then has no reason to hand over.
     const hasRecovered = hasDetected && hasFreeSpace;
@@ -67,6 +68,12 @@ export function checkSuccessorElected(run: Run, core: readonly SimulatedNode[]):
     cluster.violate(FULL_DISK_LIVENESS, `${detail}: ${result}`);
   }
   full.disk.capacityBytes = Number.POSITIVE_INFINITY;
+}
+
+/** Leaves no free space, even after the node has deleted its kept files. */
+function fillDisk({ disk }: SimulatedNode): void {
+  const kept = disk.list().filter((name) => name.startsWith(KEPT_PREFIX));
+  disk.capacityBytes = disk.usedBytes - kept.reduce((sum, name) => sum + disk.file(name).size, 0);
 }
 
 const isRefused = (end: unknown): boolean => end instanceof Error || typeof end === "string";
