@@ -1,8 +1,9 @@
 import { describe, expect, test } from "bun:test";
-import { decodeStored, encodeCommand } from "../../../src/codec/commands";
+import { decodeStored, encodeCommand, encodeCommandWithAccount } from "../../../src/codec/commands";
 import type { Command } from "../../../src/model/command";
 import { logIndex, revision, term } from "../../../src/model/types";
 import type { CachedResult } from "../../../src/store/kv/cached-result";
+import { Hash128 } from "../../../src/store/kv/hash-128";
 import {
   computeFingerprint as fingerprintInPlace,
   IDEMPOTENCY_LIMITS,
@@ -131,6 +132,29 @@ describe("a fingerprint", () => {
     const all = [same, ...others].map(({ a, b, c, d }) => `${a},${b},${c},${d}`);
     expect(new Set(all).size).toBe(all.length);
   });
+
+  test.each([0, 31, 32, 63, 64, 255, 256, 65_536])(
+    "of a transaction with texts of %d characters is the same from its stored bytes",
+    (length) => {
+      const key = "k".repeat(length);
+      const put = (value, rest) => ({ op: "put", key, value, lease: 0, ...rest });
+      const success = [
+        put({ kind: "text", text: "\ufeff".padEnd(length, "é") }, { ttl: 2 ** 32 }),
+        put({ kind: "json", json: "1".repeat(length) }, { lease: 2n ** 63n }),
+        put({ kind: "bytes", bytes: new Uint8Array(length) }, { ttl: { newKeyMs: 128 } }),
+        { op: "increment", key, by: -length, ttlMs: null },
+      ].map((operation) => ({ wantsPrevious: false, ...operation }));
+      const compares = [{ key, end: null, target: "mod", relation: "less", operand: length }];
+      const failure = [{ op: "txn", compares, success, failure: [] }];
+      const txn = { op: "txn", idempotencyKey: null, compares, success, failure };
+      const { a, b, c, d } = new Hash128().text("txn").bytes(encodeCommand(txn)).finish();
+      const sent = { ...txn, idempotencyKey: "i", after: "h" };
+      // The command of an entry starts at an offset.
+      const record = Buffer.concat([Buffer.alloc(3), encodeCommandWithAccount(7, sent)]);
+      expect(fingerprintInPlace(decodeStored(record, 3))).toEqual({ a, b, c, d });
+      expect(fingerprintInPlace(sent)).toEqual({ a, b, c, d });
+    },
+  );
 
   test("equals another only if all four words match", () => {
     const one = fingerprintOf(setCommand("k", "v"));
