@@ -60,6 +60,16 @@ test.each([
   },
 );
 
+test("the few calls that do not fit in a shared transaction share a second one", () => {
+  using stage = setUp();
+  const { queue } = stage.spawn();
+  const values = range(66);
+  stage.all(values.map((value) => queue.add(value)));
+  const lines = stage.requests.flatMap((body) => body.split("\n")).filter(isShared);
+  expect(lines.map((line) => line.split('"q/jobs/').length - 1)).toEqual([63, 3]);
+  expect(stage.drain()).toEqual(values);
+});
+
 test("a few calls leave no marker, and bursts leave one until it expires", () => {
   using stage = setUp();
   const { queue } = stage.spawn();
