@@ -3,32 +3,35 @@
  * `1` and `-0` into `0`, and would move members with numeric names to the front.
  */
 
+import { bisect } from "../bisect";
+
 export interface JsonLayout {
   /** The text without the white space between tokens. */
   readonly text: string;
-  /** The start and end offsets in `text` of each value of the outermost object or array. */
-  readonly valueOffsets: readonly number[];
+  /** For each of the outermost levels, the offsets in `text` of its brackets and commas. */
+  readonly delimiters: readonly (readonly number[])[];
   /** The number of members of all objects, counting repeated names. */
   readonly members: number;
   readonly depth: number;
 }
 
 /**
- * Scans well-formed JSON. `onLiteral` is called at the start of each number, `true`, `false` and
- * `null`, and returns the position of its last character.
+ * Scans well-formed JSON, and records the delimiters of `levels` levels. `onLiteral` is called at
+ * the start of each number, `true`, `false` and `null`, and returns the position of its last
+ * character.
  */
 export function scanJsonLayout(
   json: string,
+  levels = 1,
   onLiteral?: (json: string, start: number) => number,
 ): JsonLayout {
-  const valueOffsets: number[] = [];
+  const delimiters: number[][] = [];
   let text = "";
   /** The input before this offset has been copied to `text`. */
   let start = 0;
   let members = 0;
   let depth = 0;
   let depthMax = 0;
-  let isList = false;
   for (let at = 0; at < json.length; at++) {
     const outputOffset = text.length + at - start;
     switch (json[at]) {
@@ -37,21 +40,21 @@ export function scanJsonLayout(
         break;
       case ":":
         members++;
-        if (depth === 1) valueOffsets.push(outputOffset + 1);
         break;
       case ",":
-        if (depth === 1) valueOffsets.push(outputOffset);
-        if (depth === 1 && isList) valueOffsets.push(outputOffset + 1);
+        if (depth <= levels) delimiters[depth - 1]?.push(outputOffset);
         break;
       case "{":
       case "[":
-        if (depth === 0) isList = json[at] === "[";
-        if (depth === 0 && isList) valueOffsets.push(outputOffset + 1);
         depthMax = Math.max(depthMax, ++depth);
+        if (depth > levels) break;
+        if (depth > delimiters.length) delimiters.push([]);
+        delimiters[depth - 1]?.push(outputOffset);
         break;
       case "}":
       case "]":
-        if (--depth === 0) valueOffsets.push(outputOffset);
+        if (depth <= levels) delimiters[depth - 1]?.push(outputOffset);
+        depth--;
         break;
       case " ":
       case "\t":
@@ -64,18 +67,44 @@ export function scanJsonLayout(
         if (onLiteral !== undefined) at = onLiteral(json, at);
     }
   }
-  return { text: text + json.slice(start), valueOffsets, members, depth: depthMax };
+  return { text: text + json.slice(start), delimiters, members, depth: depthMax };
+}
+
+/** A value in scanned JSON. By default it is the outermost one. */
+export class JsonPart {
+  constructor(
+    private readonly layout: Pick<JsonLayout, "delimiters" | "text">,
+    /** How many objects and arrays enclose it. */
+    private readonly level = 0,
+    private readonly start = 0,
+    private readonly end = layout.text.length,
+  ) {}
+
+  get text(): string {
+    return this.layout.text.slice(this.start, this.end);
+  }
+
+  /** Returns a value of this object or array, which must have one at `index`. */
+  at(index: number): JsonPart {
+    const { layout, level, start } = this;
+    const { delimiters, text } = layout;
+    const offsets = delimiters[level];
+    if (offsets === undefined) return new JsonPart(scanJsonLayout(this.text, level)).at(index);
+    const before = index + bisect(0, offsets.length, (at) => (offsets[at] ?? 0) < start);
+    const itemStart = (offsets[before] ?? 0) + 1;
+    // The name and the colon of a member precede its value.
+    const valueStart = text[start] === "{" ? endOfString(text, itemStart) + 2 : itemStart;
+    return new JsonPart(layout, level + 1, valueStart, offsets[before + 1]);
+  }
 }
 
 /** Returns the text of each value in a well-formed object or array, in order. */
 export function splitJson(json: string): readonly string[] {
-  const { valueOffsets, text } = scanJsonLayout(json);
-  const parts: string[] = [];
-  if (text === "[]") return parts;
-  for (let at = 1; at < valueOffsets.length; at += 2) {
-    parts.push(text.slice(valueOffsets[at - 1], valueOffsets[at]));
-  }
-  return parts;
+  const layout = scanJsonLayout(json);
+  const [offsets = []] = layout.delimiters;
+  if (layout.text === "[]" || layout.text === "{}") return [];
+  const whole = new JsonPart(layout);
+  return offsets.slice(1).map((_, index) => whole.at(index).text);
 }
 
 /** Returns the offset of the closing quote of the string that opens at `start`. */

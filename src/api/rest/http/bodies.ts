@@ -18,7 +18,7 @@ import { LockBody, ProclaimBody } from "../coordination/schemas";
 import { parseBase64 } from "../keys/json";
 import { hasStoredValues, readStoredValuesTxn } from "../keys/stored-values";
 import { readPutTtl } from "../keys/ttl";
-import { readTxn } from "../keys/txn-body";
+import { parseTxnJson, readTxn } from "../keys/txn-body";
 import { SetBody } from "../request-schemas";
 import { schemaError } from "./problem";
 import { readLease } from "./requests";
@@ -55,7 +55,7 @@ export async function readTxnBody(
   const text = decodeJson(await readBytes(request, clock, memory));
   return hasStoredValues(request)
     ? readStoredValuesTxn(text, operationsMax)
-    : readTxn(parseStrictJson(text), operationsMax);
+    : readTxn(parseTxnJson(text), operationsMax);
 }
 
 const setBody = TypeCompiler.Compile(SetBody);
@@ -129,7 +129,7 @@ export function valueField(json: StrictJson): Value {
   const { value = "" }: { readonly value?: unknown } = Object(json.parsed);
   return typeof value === "string"
     ? { kind: "text", text: value }
-    : { kind: "json", json: fieldSource(json, "value") };
+    : { kind: "json", json: fieldSource(json, "value").text };
 }
 
 /**

@@ -9,10 +9,10 @@
 import { scanJsonLayout } from "../../../base/json/parts";
 import { JSON_DEPTH_MAX } from "../../../model/limits";
 import { type RequestLimits, STORED_VALUES_HEADER } from "../../../model/request-limits";
-import { assertDepth, parseStrictJson } from "../../../model/strict-json";
+import { assertDepth } from "../../../model/strict-json";
 import type { Txn } from "../../../model/txn";
 import type { CallOptions } from "../../service/caller";
-import { readTxn } from "./txn-body";
+import { parseTxnJson, readTxn } from "./txn-body";
 
 /** The levels around the value of a conditional write: `{"then":[{"then":[{"value":…}]}]}`. */
 const ENVELOPE_DEPTH = 5;
@@ -30,7 +30,7 @@ export const storedValueLimits = (
 
 /** Reads a transaction, and applies the limit on nesting to each value instead of the body. */
 export function readStoredValuesTxn(source: string, operationsMax: number): Txn {
-  const json = parseStrictJson(source, ENVELOPE_DEPTH);
+  const json = parseTxnJson(source, ENVELOPE_DEPTH);
   const txn = readTxn(json, operationsMax);
   if (json.depth > JSON_DEPTH_MAX) assertValueDepths(txn);
   return txn;

@@ -1,4 +1,5 @@
 import { describe, expect, test } from "bun:test";
+import { JsonPart, splitJson } from "../../../../src/base/json/parts";
 import { RequestError } from "../../../../src/model/errors";
 import { parseStrictJson } from "../../../../src/model/strict-json";
 import { seededRandom } from "../../../support/seeded-random";
@@ -55,14 +56,18 @@ test("JSON keeps its source text, except for whitespace between tokens", () => {
     const parts = Array.from({ length: below(5) }, () => tree(depth - 1));
     return below(2) === 0 ? parts : Object.fromEntries(parts.map((part) => [text(), part]));
   };
+  const expectParts = (part, value) => {
+    expect(part.text).toBe(JSON.stringify(value));
+    if (typeof value !== "object" || value === null) return;
+    const items = Object.values(value);
+    expect(splitJson(part.text)).toEqual(items.map((item) => JSON.stringify(item)));
+    for (const [at, item] of items.entries()) expectParts(part.at(at), item);
+  };
   for (let round = 0; round < 2_000; round++) {
     const value = tree(5);
     const spaced = JSON.stringify(value, null, below(3));
-    const { valueOffsets, parsed, text } = parseStrictJson(spaced);
-    expect(text).toBe(JSON.stringify(value));
-    expect(JSON.stringify(parsed)).toBe(text);
-    if (typeof parsed !== "object" || parsed === null || Array.isArray(parsed)) continue;
-    const texts = Object.values(parsed).map((_, at) => text.slice(...valueOffsets.slice(2 * at)));
-    expect(texts).toEqual(Object.values(parsed).map((member) => JSON.stringify(member)));
+    const json = parseStrictJson(spaced, 0, 1 + below(5));
+    expect(json.parsed).toEqual(value);
+    expectParts(new JsonPart(json), value);
   }
 });
