@@ -1,6 +1,6 @@
 /** The values that an increment works on: decimal integers that JavaScript represents exactly. */
 import { readLatin1 } from "../../base/bytes";
-import { type ValueSlice, valueInPlace } from "../../codec/commands";
+import { type ValueSlice, valueInPlace } from "../../codec/value-slice";
 import type { TxnRefusal } from "../../model/txn";
 import type { ItemFields } from "./item-bytes";
 
