@@ -20,6 +20,10 @@ export class LazyText implements ValueSlice {
     readonly end: number,
   ) {}
 
+  get byteLength(): number {
+    return this.end - this.start;
+  }
+
   get text(): string {
     this.#text ??= readUtf8(this.bytes, this.start, this.end);
     return this.#text;

@@ -61,10 +61,11 @@ export const indexPlus = (index: LogIndex, distance: number): LogIndex =>
 
 /**
  * The value of a key. A JSON string is stored as `text`, any other JSON value as compact `json`.
+ * `byteLength` is the size in UTF-8, if that is known without measuring the text.
  */
 export type Value =
-  | { readonly kind: "text"; readonly text: string }
-  | { readonly kind: "json"; readonly json: string }
+  | { readonly kind: "text"; readonly text: string; readonly byteLength?: number }
+  | { readonly kind: "json"; readonly json: string; readonly byteLength?: number }
   | { readonly kind: "bytes"; readonly bytes: Uint8Array };
 /** Commands, snapshots and hashes store a kind as its index in this list. Never reorder it. */
 export const VALUE_KINDS: readonly Value["kind"][] = ["text", "json", "bytes"];

@@ -8,7 +8,9 @@ import {
   encodeCommand,
   encodeCommandWithAccount,
 } from "../../src/codec/commands";
+import { valueInPlace } from "../../src/codec/value-slice";
 import { textToKey } from "../../src/model/key";
+import { valueBytes } from "../../src/model/txn-summary";
 import { accountId, NO_ACCOUNT, revision, type Value } from "../../src/model/types";
 import { toCommand, type WriteCall } from "../../src/simulation/cluster/write-call";
 import { seededRandom } from "../support/seeded-random";
@@ -189,3 +191,18 @@ test("a command that cannot be encoded leaves nothing in the next one", () => {
     expect(encodeCommand(valid)).toEqual(expected);
   }
 });
+
+test.each([text("\ufeffé😀"), text(""), { kind: "json", json: '{"é":1}' }])(
+  "a stored transaction refers to its input for the value %j",
+  (value) => {
+    const put = { op: "put", key: "k", value, lease: 0, wantsPrevious: false };
+    const txn = { op: "txn", idempotencyKey: null, compares: [], success: [put], failure: [] };
+    const input = encodeCommand(txn);
+    const stored = decodeStored(input).success[0].value;
+    const { bytes, end, kind, start } = valueInPlace(stored);
+    expect(bytes).toBe(input);
+    expect([kind, bytes.slice(start, end)]).toEqual([value.kind, valueInPlace(value).bytes]);
+    expect([stored[kind], valueBytes(stored)]).toEqual([value[kind], valueBytes(value)]);
+    expect(decodeCommand(input)).toStrictEqual(txn);
+  },
+);
