@@ -3,6 +3,7 @@
  * `1` and `-0` into `0`, and would move members with numeric names to the front.
  */
 
+import { assert } from "../assert";
 import { bisect } from "../bisect";
 
 export interface JsonLayout {
@@ -88,6 +89,7 @@ export class JsonPart {
   at(index: number): JsonPart {
     const { layout, level, start } = this;
     const { delimiters, text } = layout;
+    assert(index >= 0 && "{[".includes(text.charAt(start)), "a JSON container has the value");
     const offsets = delimiters[level];
     if (offsets === undefined) return new JsonPart(scanJsonLayout(this.text, level)).at(index);
     const before = index + bisect(0, offsets.length, (at) => (offsets[at] ?? 0) < start);

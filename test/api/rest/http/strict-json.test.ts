@@ -58,7 +58,7 @@ test("JSON keeps its source text, except for whitespace between tokens", () => {
   };
   const expectParts = (part, value) => {
     expect(part.text).toBe(JSON.stringify(value));
-    if (typeof value !== "object" || value === null) return;
+    if (typeof value !== "object" || value === null) return expect(() => part.at(0)).toThrow();
     const items = Object.values(value);
     expect(splitJson(part.text)).toEqual(items.map((item) => JSON.stringify(item)));
     for (const [at, item] of items.entries()) expectParts(part.at(at), item);
