@@ -21,6 +21,11 @@ export abstract class LeaderRequests<
     return false;
   }
 
+  /** Whether the leader closes the link from this node when the request succeeds. */
+  protected closesLink(_request: Request): boolean {
+    return false;
+  }
+
   protected forward(leader: NodeId): void {
     const { clock, requests } = this.parts;
     const stages = sentAt(clock.nowMs(), { isForwarded: true });
@@ -28,7 +33,8 @@ export abstract class LeaderRequests<
       const timeoutMs = Math.max(1, pending.dueMs - stages.sentMs);
       const end = (response: PeerResponse | null) => this.#onResponse(pending, response);
       const request = this.toPeer(pending.request, leader);
-      if (!requests.send(leader, request, { timeoutMs, end })) break;
+      const closesLink = this.closesLink(pending.request);
+      if (!requests.send(leader, request, { timeoutMs, end, closesLink })) break;
       pending.stages = stages;
       this.waiting.delete(pending);
     }
