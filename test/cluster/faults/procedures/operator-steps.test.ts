@@ -58,7 +58,9 @@ describe.skipIf(!hasVersion(PREVIOUS_RELEASE))("from the last release", () => {
 
     await operator.stop("a", "SIGTERM");
     await expectRefusal(operator, withFolder("a"), "certs/nodes/a");
-    await operator.run(STEPS.command("balsa certs"));
+    await operator.run(`cp password ${STEPS.command("certs/admin-password")}`);
+    await operator.run(STEPS.command("balsa certs --renew"));
+    expect(operator.read("certs/nodes/a/admin-password")).toContain("first-password");
     await roll(operator, "abc", withFolder);
     expect(await read(operator, apiOf("a"))).toBe("kept");
 
