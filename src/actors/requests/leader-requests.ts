@@ -22,7 +22,7 @@ export abstract class LeaderRequests<
   }
 
   /** Whether the leader closes the link from this node when the request succeeds. */
-  protected closesLink(_request: Request): boolean {
+  protected closesOutboundLink(_request: Request): boolean {
     return false;
   }
 
@@ -33,8 +33,8 @@ export abstract class LeaderRequests<
       const timeoutMs = Math.max(1, pending.dueMs - stages.sentMs);
       const end = (response: PeerResponse | null) => this.#onResponse(pending, response);
       const request = this.toPeer(pending.request, leader);
-      const closesLink = this.closesLink(pending.request);
-      if (!requests.send(leader, request, { timeoutMs, end, closesLink })) break;
+      const closesOutboundLink = this.closesOutboundLink(pending.request);
+      if (!requests.send(leader, request, { timeoutMs, end, closesOutboundLink })) break;
       pending.stages = stages;
       this.waiting.delete(pending);
     }

@@ -278,7 +278,7 @@ test("names the damage for which a node has replaced itself", () =>
       kinds: ["killed", "damaged"],
       async cause({ followers: [name], nodes }) {
         await nodes.corrupt(name, "log-");
-        // Only a refused connection proves a kill, and the peers' backoff can last a second.
+        // Peers detect a kill when a connection is refused, and their backoff can last a second.
         await pause(2_000);
         nodes.start(name, NAMES);
         await nodes.logs(name, "has replaced itself");
