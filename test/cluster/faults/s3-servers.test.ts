@@ -30,15 +30,19 @@ async function backUpAndRestore(nodes: NamedNodes, location: string): Promise<vo
   const client = nodes.client("abc");
   for (const [at, value] of VALUES.entries()) await client.set(`large/${at}`, value);
 
-  let newest = "";
+  const list = async () =>
+    JSON.parse((await balsa([], ["backup", "list", location, "--json"])).out).backups;
   for (const value of ["first", "second", "last"]) {
     const { revision } = await client.set("key", value);
-    newest = await eventually(`two backups up to revision ${revision}`, EVENT_MS_MAX, async () => {
-      const { backups } = JSON.parse((await balsa([], ["backup", "list", location, "--json"])).out);
-      return backups.length <= 2 && backups[0].revision === revision ? backups[0].file : null;
+    await eventually(`two backups up to revision ${revision}`, EVENT_MS_MAX, async () => {
+      const backups = await list();
+      return (backups.length <= 2 && backups[0].revision === revision) || null;
     });
   }
   for (const name of "abc") expect(nodes.node(name).log()).not.toContain("backup failed");
+  // After a slow upload, a follower may still be storing another backup of the same revision.
+  for (const name of "abc") await nodes.wipe(name);
+  const [{ file: newest }] = await list();
   for (const path of [location, `${location}/`, newest]) {
     const { err, out } = await balsa([], ["backup", "verify", path, "--json"]);
     expect(err).toBe("");
@@ -46,7 +50,6 @@ async function backUpAndRestore(nodes: NamedNodes, location: string): Promise<vo
     expect(JSON.parse(out).bytes).toBeGreaterThan(20_000_000);
   }
 
-  for (const name of "abc") await nodes.wipe(name);
   nodes.start("abc");
   await eventually("the nodes to wait for the operator", EVENT_MS_MAX, async () => {
     const response = await fetch(`${nodes.urlOf("a")}/readyz`);
