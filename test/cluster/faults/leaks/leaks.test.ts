@@ -27,6 +27,7 @@ const MEASURED_ROUNDS = MEASURED_CYCLES * ROUNDS_PER_CYCLE;
 const HOLDER_GROWTH_MAX = 0.75 * MEASURED_ROUNDS;
 /** For a leak that is spread over many holders, and for a buffer that grows. */
 const TOTAL_GROWTH_MAX = { objects: 200, bytes: 256 * 1024 };
+const CENSUSES_AT_REST = 4;
 
 async function measure(cluster: Cluster, when: string) {
   const { heapBytes, kinds, snapshot } = await readProbe<Probe>(cluster, 1);
@@ -34,6 +35,13 @@ async function measure(cluster: Cluster, when: string) {
   const data = sum(census.values());
   console.log(`${when}: heap of ${heapBytes} bytes; ${data.objects} data objects in ${data.bytes}`);
   return { census, kinds };
+}
+
+/** Periodic work holds up to a hundred objects while it runs, but a leak is in every census. */
+async function measureAtRest(cluster: Cluster, when: string): Promise<Census> {
+  const censuses: Census[] = [];
+  while (censuses.length < CENSUSES_AT_REST) censuses.push((await measure(cluster, when)).census);
+  return censuses.reduce((a, b) => (sum(a.values()).objects <= sum(b.values()).objects ? a : b));
 }
 
 /** The engine caches the property names of each object shape. They count only toward the total. */
@@ -80,9 +88,9 @@ test(
       for (let cycle = 1; cycle <= MEASURED_CYCLES; cycle++) await runCycle(cluster, target, cycle);
       await settle(target);
       const leaking = await measure(cluster, `after ${MEASURED_ROUNDS} rounds`);
-      const after = await measure(cluster, "without the planted leak");
+      const after = await measureAtRest(cluster, "without the planted leak");
 
-      const growth = subtract(after.census, before.census);
+      const growth = subtract(after, before.census);
       expect(findLeaks(growth)).toEqual({});
       expect(sum(growth.values()).objects).toBeLessThan(TOTAL_GROWTH_MAX.objects);
       expect(sum(growth.values()).bytes).toBeLessThan(TOTAL_GROWTH_MAX.bytes);
