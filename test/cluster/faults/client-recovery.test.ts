@@ -101,7 +101,8 @@ const FAULTS = {
   "the leader is killed and stays down": nodeFailure(({ leader }) =>
     restart(leader, "SIGKILL", FAILURE_MS),
   ),
-  "a rolling restart": nodeFailure(restartInTurn),
+  // Every holder loses its node, so a few suffice. A crowd's handshakes would starve the nodes.
+  "a rolling restart": { ...nodeFailure(restartInTurn), holders: 3 },
   "the leader is killed": { inject: ({ leader }) => restart(leader, "SIGKILL", 5000) },
   "the leader restarts": { inject: ({ leader }) => restart(leader, "SIGTERM", 1000) },
   "the proxy freezes for 3 s": {
