@@ -1,5 +1,6 @@
 import type { NodeLimits } from "../../src/actors/limits";
 import { type Proposal, Proposals } from "../../src/actors/writes/proposals";
+import { WriteAdmission } from "../../src/actors/writes/write-admission";
 import type { CommandResult } from "../../src/model/command";
 import type { RequestError } from "../../src/model/errors";
 import { logIndex, revision, term } from "../../src/model/types";
@@ -26,8 +27,10 @@ export function writing(limits: Partial<NodeLimits> = {}) {
   const checks = { isLarge: false, isLevelReady: true, quota: "accept" };
   /** How the fake machine handles a proposed batch. */
   let decide: (count: number) => void = () => {};
+  const admission = new WriteAdmission(parts, () => proposals);
   const proposals = new Proposals({
     ...parts,
+    admission,
     raft: {
       get context() {
         return { commitIndex: 0, log: { lastIndex: batch.isUnderWay ? 1 : 0 } };
@@ -53,7 +56,7 @@ export function writing(limits: Partial<NodeLimits> = {}) {
   };
   decide = append;
   return {
-    ...{ world, proposals, offered, ends, batch, checks, disk, projection },
+    ...{ world, admission, proposals, offered, ends, batch, checks, disk, projection },
     submit: (how: Partial<Proposal> = {}) =>
       proposals.submit({
         command: new Uint8Array([++lastNumber]),

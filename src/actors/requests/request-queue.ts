@@ -84,6 +84,13 @@ interface QueueSettings {
   readonly pendingMax: number;
 }
 
+/** The error for a request that finds all `pendingMax` slots of its queue occupied. */
+export const queueFullError = (
+  noun: QueueSettings["noun"],
+  pendingMax: number,
+  outcome: QueueSettings["unsentOutcome"],
+): RequestError => overloaded(`too many ${noun} are in flight (${pendingMax})`, outcome);
+
 export abstract class RequestQueue<Request extends QueuedRequest<Result>, Result>
   implements Module
 {
@@ -106,7 +113,7 @@ export abstract class RequestQueue<Request extends QueuedRequest<Result>, Result
     this.parts = parts;
     this.#unsentOutcome = unsentOutcome;
     this.#pendingMax = pendingMax;
-    this.overloaded = overloaded(`too many ${noun} are in flight (${pendingMax})`, unsentOutcome);
+    this.overloaded = queueFullError(noun, pendingMax, unsentOutcome);
     this.batcher = new Batcher({
       clock: parts.clock,
       delayMsMax: parts.limits.batchDelayMsMax,
@@ -131,7 +138,7 @@ export abstract class RequestQueue<Request extends QueuedRequest<Result>, Result
     return oldest === undefined ? 0 : this.parts.clock.nowMs() - oldest.startMs;
   }
   /** Number of additional requests that the queue can accept. */
-  protected get free(): number {
+  get free(): number {
     return this.#isStopped ? 0 : this.#pendingMax - this.#pending.size;
   }
 

@@ -2,9 +2,13 @@
 import type { BudgetUsage } from "../../model/shares";
 import type { NodeParts } from "../node-parts";
 
-type Parts = Pick<NodeParts, "downloads" | "proposals" | "reads" | "streams" | "watches">;
+type Parts = Pick<
+  NodeParts,
+  "admission" | "downloads" | "proposals" | "reads" | "streams" | "watches"
+>;
 
 export const listBudgets = ({
+  admission,
   downloads,
   proposals,
   reads,
@@ -13,9 +17,9 @@ export const listBudgets = ({
 }: Parts): readonly BudgetUsage[] => [
   proposals.usage("writes"),
   reads.usage("reads"),
-  proposals.mediumBodies.memory.usage(),
+  admission.mediumBodies.memory.usage(),
   reads.mediumResponses.memory.usage(),
-  proposals.admission.memory.usage(),
+  admission.slots.memory.usage(),
   reads.responses.memory.usage(),
   watches.slots.usage(),
   watches.memory.usage(),

@@ -4,6 +4,7 @@ import { MemberChanges } from "../../../src/actors/members/member-changes";
 import { Transfers } from "../../../src/actors/members/transfers";
 import { Reads } from "../../../src/actors/requests/reads";
 import { Proposals } from "../../../src/actors/writes/proposals";
+import { WriteAdmission } from "../../../src/actors/writes/write-admission";
 import { noLeader } from "../../../src/model/errors";
 import { describeResult, LEADER, waitingWorld } from "../waiting-world";
 
@@ -21,6 +22,7 @@ describe.each(Object.keys(QUEUES))("the queue of %s", (name) => {
     const [Queue, request] = QUEUES[name];
     const queue = new Queue({
       ...parts,
+      admission: new WriteAdmission(parts, () => queue),
       projection: { level: 0 },
       operators: { accountFor: () => undefined },
     });

@@ -241,7 +241,7 @@ describe("medium requests", () => {
     const init = { method: "POST", body, headers: { "content-length": `${body.length}` } };
     const thaw = node.freeze();
     const writes = [1, 2, 3, 4, 5].map(async () => (await as("hog", path, init)).text());
-    await until(() => inspect(node.simulated).proposals.mediumBodies.waiting === 3);
+    await until(() => inspect(node.simulated).admission.mediumBodies.waiting === 3);
     const small = post("hog", "/set", { key: "small", value: 1 });
     await until(() => budget("writes").used === 3);
     expect(budget("medium_requests").used).toBe(2 * body.length);
@@ -253,10 +253,10 @@ describe("medium requests", () => {
 
   test("share the limit for waiting bodies with large ones, but keep a part of it", async () => {
     const { as, node, setLarge } = shared({ largeBytesMax: 1, waitingBytesMax: 200_000 });
-    const { admission, mediumBodies } = inspect(node.simulated).proposals;
+    const { mediumBodies, slots } = inspect(node.simulated).admission;
     const thaw = node.freeze();
     const large = [setLarge("hog"), setLarge("hog")];
-    await until(() => admission.waiting === 2);
+    await until(() => slots.waiting === 2);
     const init = { method: "PUT", body: value, headers: { "content-length": `${value.length}` } };
     const medium = [1, 2, 3, 4].map(() => as("hog", "/v1/kv/k", init));
     expect([(await medium[3]).status, mediumBodies.waiting]).toEqual([429, 2]);
