@@ -9,7 +9,7 @@
  *     first                  second
  *     `read` returns 0       `read` returns 0, because reads are concurrent
  *     `finishRun` returns    `finishRun` waits for the first
- *     commits 1              finds that it has `missed` that commit
+ *     commits 1              finds that it has missed that commit
  *                            runs again, reads 1, and commits 2
  *
  * A function might await a later call that is waiting for this turn. Two rules end that deadlock:
@@ -33,8 +33,8 @@ interface Reads {
   readonly lists: Set<CallList<Turn>>;
 }
 
-/** The kind of earlier call that has changed a key since a run began to read, if any. */
-type Missed = "plain write" | "function" | null;
+/** The kind of earlier call that has changed a key since a run began to read. */
+export type MissedCall = "plain write" | "function";
 
 /**
  * Whether later calls wait for the function. Its time limit restarts after its first read.
@@ -46,7 +46,6 @@ type Missed = "plain write" | "function" | null;
 type Precedence = "held" | "suspended" | "lost";
 
 export class FunctionTurn extends Turn implements Caller {
-  missed: Missed = null;
   /** How many runs have ended in a conflict. */
   conflicts = 0;
   /** The same array as `accesses`, which `use` extends. */
@@ -163,7 +162,6 @@ export class FunctionTurn extends Turn implements Caller {
     const { runtime } = this.order.calls;
     const call = () =>
       waitForCaller(runtime, this.deadline, Promise.resolve(work()), "the function");
-    this.missed = null;
     this.isDecided = false;
     this.reads = null;
     if (isInternal) return call();
@@ -209,9 +207,13 @@ export class FunctionTurn extends Turn implements Caller {
     return this.waitFor(() => this.order.findBlocker(this));
   }
 
-  /** Ends the run of a transaction, and waits until it may commit or must run again. */
-  async finishRun(): Promise<void> {
+  /**
+   * Ends the run of a transaction, and waits for the earlier calls on its keys. Returns the kind of
+   * call that the run has missed, or null if it may commit.
+   */
+  async finishRun(): Promise<MissedCall | null> {
     const { order, reads } = this;
+    let missed: MissedCall | null = null;
     const decide = (isDecided: boolean) => {
       this.isDecided = isDecided;
       order.wake(this);
@@ -222,10 +224,11 @@ export class FunctionTurn extends Turn implements Caller {
     await this.waitFor(() => {
       const blocker = order.findBlocker(this);
       if (blocker !== undefined) return blocker;
-      this.missed = reads && this.findMissed(reads);
-      decide(this.missed === null);
+      missed = reads && this.findMissed(reads);
+      decide(missed === null);
       return undefined;
     });
+    return missed;
   }
 
   private findEarlierWrite(accesses: readonly Access[]): Turn | undefined {
@@ -240,7 +243,7 @@ export class FunctionTurn extends Turn implements Caller {
   }
 
   /** Searches the commits since the first read for an earlier call that changed what was read. */
-  private findMissed({ lists, since }: Reads): Missed {
+  private findMissed({ lists, since }: Reads): MissedCall | null {
     const wasRead = (access: Access) =>
       access.isWrite && this.order.functions.find(access, (list) => lists.has(list) || undefined);
     for (let commit = since.next; commit !== null; commit = commit.next) {
