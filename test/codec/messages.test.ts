@@ -1,7 +1,7 @@
 import { describe, expect, test } from "bun:test";
 import { decodePeerMessage, encodePeerMessage } from "../../src/codec/messages";
 import { term } from "../../src/model/types";
-import released from "../released/7115b8d.messages.txt" with { type: "text" };
+import released from "../released/b00c708.messages.txt" with { type: "text" };
 import { appendEntries, entries, messages, plain } from "./sample-messages";
 
 describe("peer messages", () => {
@@ -14,7 +14,7 @@ describe("peer messages", () => {
 
   for (const [at, line] of released.trimEnd().split("\n").entries()) {
     const [name = "", hex = ""] = line.split(" ");
-    test(`matches the encoding of 0.13.0, line ${at + 1}: ${name}`, () => {
+    test(`matches the encoding of 0.14.0, line ${at + 1}: ${name}`, () => {
       const read = decodePeerMessage(new Uint8Array(Buffer.from(hex, "hex")));
       expect(Buffer.from(encodePeerMessage(read)).toString("hex")).toBe(hex);
     });

@@ -184,9 +184,12 @@ async function expectTtlsAndQueues({ client, expected }: Opened): Promise<void> 
   for (const { id, job, queue } of expected.jobs ?? []) {
     const [namespace, name] = queue.split("/");
     const actual = await client.namespace(`${namespace}/`).queue(name).get(id);
-    // Earlier releases did not report these fields.
-    const earlier = actual && { ...actual, revision: undefined, readyAtMs: undefined };
-    expect(JSON.parse(JSON.stringify(earlier))).toEqual(job);
+    // Releases up to 7115b8d did not record these fields, and an import changes them.
+    const comparable = (status: object | null) =>
+      JSON.parse(
+        JSON.stringify(status && { ...status, revision: undefined, readyAtMs: undefined }),
+      );
+    expect(comparable(actual)).toEqual(comparable(job));
   }
 }
 
@@ -235,6 +238,7 @@ const NAMED_CLUSTER_IDS = [
   ["4766290", "14244310374fb41f8e3d56a1dd75bfa1"],
   ["4f4e4f4", "ec4561016e367d7aec3ee67af2ee1c89"],
   ["7115b8d", "9fa815f36e00d5be9899035b7cfcf873"],
+  ["b00c708", "ffab0fd3b2fbd302362eb3d8227e70b0"],
 ] as const;
 const NAMED_MEMBERS = { ids: { a: 1, b: 4, c: 3 }, removed: [2] };
 const NAMED_ITEMS = [
@@ -295,19 +299,28 @@ function testRecovery(release: Release): void {
 /** The state of the job with the ID `active`, which was running. `afterImport` describes it. */
 const RUNNING_JOB = /\/(active|ready)\/\w+\/active$/;
 
+/** The last error of a retrying job, which an import does not restore. */
+const NOTE = "/delayed/~note/";
+
 /** An export omits keys with a lease. An import gives new revisions, and starts each TTL again. */
 const importedParts = (items: readonly Item[]) =>
   items
-    .filter(({ key, lease }) => lease === undefined && !RUNNING_JOB.test(key))
+    .filter(
+      ({ key, lease }) => lease === undefined && !RUNNING_JOB.test(key) && !key.includes(NOTE),
+    )
     .map(({ encoding, expires_in_ms, key, key_encoding, value }) =>
       timeless({ key, key_encoding, value, encoding, expires_in_ms }),
     );
 
-/** An import makes a running job ready, and does not count its attempt. */
-const afterImport = (recorded: NonNullable<Expected["jobs"]>[number]) =>
-  recorded.id === "active"
-    ? { ...recorded, job: { ...recorded.job, state: "ready", attempts: 0 } }
-    : recorded;
+type RecordedJob = NonNullable<Expected["jobs"]>[number];
+
+/** An import makes a running job ready without counting its attempt, and drops last errors. */
+function afterImport(recorded: RecordedJob): RecordedJob {
+  const { attempts, dueAtMs, id, state, value } = Object(recorded.job);
+  if (state === "active") return { ...recorded, job: { id, state: "ready", value, attempts: 0 } };
+  if (state === "delayed") return { ...recorded, job: { id, state, value, attempts, dueAtMs } };
+  return recorded;
+}
 
 function testExport(release: Release): void {
   test("an import of the export has every key without a lease, and runs the jobs", async () => {

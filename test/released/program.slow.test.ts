@@ -95,6 +95,17 @@ describe("the client", () => {
     expect(await client.leases.renew("1").catch(factOf)).toEqual(["lease_not_found", 404]);
   });
 
+  test("reports an invalid key of a mirror", async () => {
+    await using balsa = await startBalsa();
+    await balsa.client.set("m/a", "text");
+    const keys: unknown[] = [];
+    await using _mirror = await balsa.client.mirror("m/", {
+      schema,
+      onEvent: (event) => event.type === "invalid" && keys.push(event.key),
+    });
+    expect(keys).toHaveLength(1);
+  });
+
   test("reads ranges of a namespace", async () => {
     await using balsa = await startBalsa();
     const numbers = balsa.client.namespace("numbers/", { schema });
@@ -252,6 +263,55 @@ describe("the client", () => {
     expect(await queue.deadLetters.remove("b", call)).toBe(true);
   });
 
+  test("keeps results, and operates a queue", async () => {
+    await using balsa = await startBalsa();
+    const queue = balsa.client.queue("q", { schema });
+    await queue.pause(call);
+    await queue.add(1, { ...call, id: "a", priority: 5, once: true, idempotencyKey: undefined });
+    const jobs = [{ value: 2, id: "b", priority: 1, once: true }];
+    await queue.addMany(jobs, { ...call, idempotencyKey: undefined });
+    const durations: unknown[] = [];
+    await using _worker = await queue.work(
+      async (job, signal) => {
+        if (job.value === 2) throw new Error("refused");
+        job.progress({ sent: 1 });
+        return await balsa.sleep(10_000, job.value, { signal });
+      },
+      {
+        keepMs: ttlMs,
+        retryDelayMs: (error, { attempt, value }) => (error && value > attempt ? ttlMs : null),
+        onEvent: (event) => event.source === "job" && durations.push(event.durationMs),
+      },
+    );
+    const { counts, isPaused, waitingSinceMs, workers } = await queue.status(call);
+    expect([counts.ready, isPaused, workers[0]?.isAlive]).toEqual([2, true, true]);
+    const { items, next_cursor } = await queue.page({ ...call, state: "ready", limit: 1 });
+    expect([items[0]?.priority, items[0]?.readyAtMs]).toEqual([1, expect.any(Number)]);
+    expect(waitingSinceMs).toBeNumber();
+    expect((await queue.page({ cursor: next_cursor ?? "" })).items[0]?.id).toBe("a");
+
+    await queue.resume(call);
+    await balsa.advance(7_000);
+    const { host, pid, progress, startedAtMs } = await first(queue.list({ state: "active" }));
+    expect([progress, typeof startedAtMs]).toEqual([{ sent: 1 }, "number"]);
+    expect([host, pid]).toEqual([workers[0]?.host, workers[0]?.pid]);
+    await balsa.advance(5_000);
+    const end = await queue.result<number>("a", call);
+    if (end?.state !== "completed") throw new Error("the job is not completed");
+    expect([end.result, end.resultError, end.attempts]).toEqual([1, undefined, 1]);
+    expect([end.completedAtMs, durations.at(-1)]).toEqual([expect.any(Number), expect.any(Number)]);
+
+    const { error, id, revision } = await first(queue.list({ ...call, state: "retrying" }));
+    expect(error).toBe("refused");
+    expect(await queue.reschedule(id, { delayMs: 0, ifRevision: revision })).toBe(true);
+    await balsa.advance(1_000);
+    expect(await queue.result(id)).toMatchObject({ state: "dead", error, attempts: 2 });
+    const outdated = { ...call, ifRevision: revision - 1 };
+    expect(await queue.deadLetters.retry(id, outdated)).toBe(false);
+    expect(await queue.deadLetters.remove(id, outdated)).toBe(false);
+    expect(await queue.cancel(id, outdated)).toBe(false);
+  });
+
   test("manages accounts", async () => {
     await using balsa = await startBalsa();
     const { administrator } = await balsa.client.accounts.enable("root", call);
@@ -274,8 +334,17 @@ describe("the client", () => {
     await accounts.grantRole("b", "reader", call);
     await accounts.revokeRole("b", "reader", call);
     expect((await accounts.listRoles(call)).items.map(({ name }) => name)).toContain("reader");
-    await accounts.removeRole("reader", call);
-    await accounts.remove("c", call);
+    const ifListed = async (name: string) => {
+      const listed = [...(await accounts.list()).items, ...(await accounts.listRoles()).items];
+      return { ...call, ifEtag: listed.find((one) => one.name === name)?.etag ?? "" };
+    };
+    await accounts.setPassword("b", "a third password", await ifListed("b"));
+    await accounts.grant("b", rights, await ifListed("b"));
+    await accounts.grantRole("b", "reader", await ifListed("b"));
+    await accounts.revokeRole("b", "reader", await ifListed("b"));
+    await accounts.setRole("reader", { permissions }, await ifListed("reader"));
+    await accounts.removeRole("reader", await ifListed("reader"));
+    await accounts.remove("c", await ifListed("c"));
     await accounts.disable(call);
     const list = await accounts.list(call);
     expect([list.enabled, list.items.length]).toEqual([false, 3]);

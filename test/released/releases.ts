@@ -18,6 +18,7 @@ export const RELEASES = [
   "4766290",
   "4f4e4f4",
   "7115b8d",
+  "b00c708",
 ] as const;
 export type Release = (typeof RELEASES)[number];
 

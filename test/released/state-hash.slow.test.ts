@@ -1,6 +1,6 @@
 /**
  * Nodes compare state hashes, and a node whose hash differs from the majority's stops. A rolling
- * upgrade therefore needs the hashes of the previous release. The code of 7115b8d computes the
+ * upgrade therefore needs the hashes of the previous release. The code of b00c708 computes the
  * expected values from the same archives: never update them from the current code.
  */
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
@@ -130,6 +130,14 @@ const HASHES: Record<Release, Hashes> = {
     ],
     restored: "1000000247 ae79d8d4bff19900 90c28cd39c90e8d2",
   },
+  b00c708: {
+    nodes: [
+      ["141 879799c579b5efc8 90d2ec0829564158", "273 60292d63a973a2b6 9ff8465185571370"],
+      ["142 5ebf6b69e8c0ba1f 90d2ec0829564158", "273 60292d63a973a2b6 9ff8465185571370"],
+      ["142 5ebf6b69e8c0ba1f 90d2ec0829564158", "271 475777305cc2e83e 9ff8465185571370"],
+    ],
+    restored: "1000000271 e02e14457fbcd6e0 1501888be6d2bbf2",
+  },
 };
 /** The named clusters have no snapshot. `b` has replaced itself, and so has a new ID. */
 const NAMED_IDS = { a: 1, b: 4, c: 3 };
@@ -145,6 +153,7 @@ const NAMED_HASHES = [
   ["4766290", "6 eff6a7671e258d15 7111842584f699c3"],
   ["4f4e4f4", "5 78d795f0e677f835 7111842584f699c3"],
   ["7115b8d", "7 248b16e978d7dedc 7111842584f699c3"],
+  ["b00c708", "7 248b16e978d7dedc 7111842584f699c3"],
 ] as const;
 
 const hashesOf = ({ projection }: OpenedStore): string =>
