@@ -9,9 +9,9 @@ import { shareOf } from "../support/shares";
 const range = (first: number, last: number): readonly string[] =>
   Array.from({ length: last - first + 1 }, (_, offset) => `${first + offset}`);
 
-/** The seeds of `npm test`. They are so few that each must reach the liveness phase. */
-export const QUICK_SEEDS = range(2, 4);
-/** The seeds that `npm run test:sweep` adds. */
+/** These have their own file, where they are so few that each must reach the liveness phase. */
+export const LIVE_SEEDS = range(2, 4);
+/** The other seeds of `npm run test:sweep`. */
 export const SWEEP_SEEDS = ["1", ...range(5, 60)];
 
 /** The share of each file's seeds that may end without a quorum. */
