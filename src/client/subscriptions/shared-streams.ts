@@ -202,7 +202,7 @@ class SharedStreams {
     const moved = choice.merged.flatMap(({ subscriptions }) => subscriptions);
     // Failed moves have left too many connections open, so these close before the new one opens.
     if (open.filter(hasCapacity).length > this.connectionsMax + 1) {
-      for (const subscription of moved) subscription.leaveSlots();
+      for (const subscription of moved) subscription.detach();
     }
     const onChanged = () => this.onChanged();
     const onEvidence = attempts.supportOf(endpoint).sharedStreams.observeRequest();

@@ -8,7 +8,7 @@ import { RetryState } from "../../../src/client/calls/retry-state";
 import type { Call } from "../../../src/client/http/call";
 import { clientError } from "../../../src/client/http/error-mapping";
 import { isClientError } from "../../../src/client/model/errors";
-import { Connection } from "../../../src/client/subscriptions/connection";
+import { Subscription } from "../../../src/client/subscriptions/subscription";
 import { textToKey } from "../../../src/model/key";
 import { NO_LEASE } from "../../../src/model/types";
 import { isStreaming } from "../../support/client-tuning";
@@ -113,7 +113,7 @@ export const clientMutants: readonly Mutant[] = [
     source: "ours: a mirror kept its old values while its client started other watches",
     caughtBy: [WATCH_ADVANCES],
     patches: (countCall) => [
-      replace(Connection.prototype, "mayTakeOver", () => (event: string) => {
+      replace(Subscription.prototype, "mayTakeOver", () => (event: string) => {
         countCall();
         return event !== "end" && event !== "overflow";
       }),
