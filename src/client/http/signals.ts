@@ -1,7 +1,7 @@
 /**
  * Listens to abort signals. Use this instead of `addEventListener` and `AbortSignal.any` for a
- * signal that can outlive the call: Node warns about more than ten listeners on a signal, and the
- * edge runtime of Next.js has no `AbortSignal.any`.
+ * signal that can outlive the call: Node scans all listeners of a signal to add one, which is slow
+ * with thousands, and the edge runtime of Next.js has no `AbortSignal.any`.
  */
 
 /** The part of `Timers` with which a simulation removes the listeners of a discarded process. */

@@ -66,7 +66,7 @@ const checks = {
       cutOff: await failureOf(cutOff.members.remove(4)),
     };
   },
-  /** Node would warn about many listeners. */
+  /** Calls must leave no listener on the caller's signal, and chain no signal to it. */
   async sharedSignal() {
     const aborter = new AbortController();
     const { signal } = aborter;
