@@ -26,7 +26,7 @@ procedure("lost majority, with pinned nodes, backups and a running client", asyn
   await operator.run(`balsa snapshot --endpoints ${apiOf("b")}`);
   await operator.stop("ac");
   await operator.run("rm -r data/a");
-  const rescue = section("backup.md#Without a quorum").command("balsa backup");
+  const rescue = section("../reference/backups.md#Without a quorum").command("balsa backup");
   await operator.run(rescue.replace(/\S+$/, apiOf("b")));
   expect(await operator.run("balsa backup verify rescue.backup")).toContain("1 key");
   await operator.stop("b");
@@ -232,9 +232,9 @@ procedure("undoing a mistake, and a backup of the revision before it", async (op
   while (revision < 41) ({ revision } = await client.set("config/theme", "dark"));
   await client.delete("config/theme");
 
-  await operator.run(section("backup.md#An earlier revision").command("balsa backup"));
-  const steps = section("backup.md#Undoing a mistake");
+  const steps = section("undo.md#Roll back keys");
   expect(await operator.run(steps.command("balsa history"))).toMatch(/42 .*\(deleted\)/);
+  await operator.run(steps.command("balsa backup"));
   const rollback = steps.command("balsa rollback --prefix");
   const [, options] = /add (--from-revision.*)/.exec(await operator.run(`${rollback} 2>&1`)) ?? [];
   expect(await read(operator, apiOf("a"), "config/theme")).toBeUndefined();

@@ -1,4 +1,4 @@
-/** "Undoing a mistake" in backup.md, in a prefix in which the application keeps writing. */
+/** The procedures of undo.md, in a prefix in which the application keeps writing. */
 import { expect } from "bun:test";
 import { until } from "../../../support/until";
 import { Application, CONCURRENCY, HOUR_MS } from "./application";
@@ -15,7 +15,7 @@ async function startApplication(operator: Operator): Promise<Application> {
 }
 
 async function rollBack(operator: Operator, revision: number): Promise<void> {
-  const steps = section("backup.md#Undoing a mistake");
+  const steps = section("undo.md#Roll back keys");
   const preview = forMistake(steps.command("balsa rollback --prefix"), revision);
   await operator.run(preview);
   await operator.run(`${preview} --yes`);
@@ -25,9 +25,9 @@ async function rollBack(operator: Operator, revision: number): Promise<void> {
 
 /** Copies the keys with the prefix `changed` from a backup of the revision before the mistake. */
 async function copyFromBackup(operator: Operator, revision: number, changed: string) {
-  const backUp = section("backup.md#An earlier revision").command("balsa backup");
+  const backUp = section("undo.md#Roll back keys").command("balsa backup");
   await operator.run(forMistake(backUp, revision));
-  const steps = section("backup.md#If the history is gone");
+  const steps = section("undo.md#If the history is gone");
   operator.start("scratch", steps.command("balsa restore"));
   await operator.logs("scratch", "restored a backup");
   await operator.run(steps.command("balsa export"));
