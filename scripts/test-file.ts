@@ -7,6 +7,12 @@ import { join } from "node:path";
 import { testFileCommand } from "./run-tests/test-files";
 
 const root = join(import.meta.dir, "..");
+const USAGE = "usage: npm run test:file -- NAME... [OPTION...]";
+
+if (process.argv[2] === "--help" || process.argv[2] === "-h") {
+  console.log(USAGE);
+  process.exit(0);
+}
 
 let command: readonly string[];
 try {
@@ -14,7 +20,7 @@ try {
   command = testFileCommand(process.argv.slice(2), root, process.env.INIT_CWD ?? process.cwd());
 } catch (error) {
   console.error(error instanceof Error ? error.message : error);
-  console.error("usage: npm run test:file -- NAME... [OPTION...]");
+  console.error(USAGE);
   process.exit(2);
 }
 process.chdir(root);

@@ -56,6 +56,11 @@ export class Journal {
     writeAtomically(this.#path(step, "json"), result);
   }
 
+  /** Takes over the result of another run, unless the step already has one. */
+  adopt(step: Step, result: Result): void {
+    if (this.resultOf(step) === null) this.record(step, result);
+  }
+
   /** Deletes the result of a step, and keeps its log under another name. */
   forget(step: Step): void {
     rmSync(this.#path(step, "json"), { force: true });

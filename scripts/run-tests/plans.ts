@@ -1,7 +1,8 @@
 /** The steps of CI, of the release check and of the search. */
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { lanesOf } from "./lanes";
+import { longestFirst, readDurations } from "./durations";
+import { placeFile } from "./lanes";
 import type { Step } from "./step";
 import { bunTestArguments, KUBERNETES } from "./test-files";
 import { listFiles } from "./working-tree";
@@ -30,6 +31,14 @@ const NATIVE_TESTS = [
   "test/cluster/install/binary.test.ts",
 ];
 
+/** These only measure speed, so only the search runs them. */
+export const TIMING_ONLY: readonly string[] = [
+  "test/cluster/faults/large-transactions.test.ts",
+  "test/cluster/faults/snapshot-latency.test.ts",
+];
+/** A test file that imports this module has checks of speed besides its others. */
+const TIMING_IMPORT = /\/harness\/timing";$/m;
+
 /** The ending of the files that `npm run test:sweep` runs. */
 const SLOW_TEST = ".slow.test.ts";
 /** The file names that `bun test` runs. */
@@ -46,6 +55,15 @@ export const QUICK_TESTS = npmScript("quick", "test", "tests");
 const CHECKS = npmScript("check", "check", "command");
 const SWEEP_TESTS = npmScript("sweep", "test:sweep", "requiredTests");
 const KUBERNETES_TESTS = { ...npmScript(KUBERNETES, "test:kubernetes", "tests"), skipExitCode: 2 };
+
+const PREVIOUS_PACKAGES: Step = {
+  name: "previous-packages",
+  command: ["bun", "test/cluster/harness/install-previous-release.ts"],
+  kind: "command",
+  timeoutMs: TIMEOUT_MS,
+  isPreparation: true,
+  skipExitCode: 2,
+};
 
 const testFile = (path: string): Step => ({
   name: path,
@@ -69,10 +87,16 @@ const readGuaranteeTests = (root: string): readonly string[] => [
   ...new Set(guaranteeTests(readFileSync(join(root, "docs/internals/testing.md"), "utf8"))),
 ];
 
+/** Returns the steps of test files, in the order in which they start. */
+function fileSteps(root: string, paths: readonly string[], canIsolate: boolean): readonly Step[] {
+  const steps = paths.map((path) => ({ ...testFile(path), ...placeFile(path, canIsolate) }));
+  return longestFirst(steps, readDurations(root).release);
+}
+
 /** Returns what CI runs after `npm test`. */
-export function ciSteps(root: string): readonly Step[] {
-  const guarantees = readGuaranteeTests(root).map(
-    (path): Step => ({ ...testFile(path), kind: "requiredTests", timeoutMs: GUARANTEE_TIMEOUT_MS }),
+export function ciSteps(root: string, canIsolate: boolean): readonly Step[] {
+  const guarantees = fileSteps(root, readGuaranteeTests(root), canIsolate).map(
+    (step): Step => ({ ...step, kind: "requiredTests", timeoutMs: GUARANTEE_TIMEOUT_MS }),
   );
   return [CHECKS, SWEEP_TESTS, ...guarantees];
 }
@@ -126,22 +150,35 @@ function nativeSteps(root: string, from: number): readonly Step[] {
   ];
 }
 
-/** Returns every test of the project that runs from source. */
-export function releaseSteps(root: string): readonly Step[] {
-  const files = separateTestFiles(root).map((path) => ({
-    ...testFile(path),
-    lanes: lanesOf(path),
-  }));
-  const withLanes = (count: number) => files.filter(({ lanes = [] }) => lanes.length === count);
-  // The files that need the first lane start early, so that both lanes finish together.
-  const ordered = [...withLanes(1), ...withLanes(2), ...withLanes(0)];
-  return [CHECKS, QUICK_TESTS, SWEEP_TESTS, ...ordered, KUBERNETES_TESTS];
+/** Each step runs alone, with the checks of speed that the release check leaves out. */
+function timingSteps(root: string): readonly Step[] {
+  const isTimed = (path: string) =>
+    TIMING_ONLY.includes(path) || TIMING_IMPORT.test(readFileSync(join(root, path), "utf8"));
+  return separateTestFiles(root)
+    .filter(isTimed)
+    .map(testFile)
+    .map((step) => ({
+      ...step,
+      name: `timing/${step.name}`,
+      command: ["env", "TEST_TIMING=1", ...step.command],
+    }));
 }
 
-/** Returns simulations that start at `firstSeed`, and the tests of the native compiler's output. */
+/** Returns every test of correctness that runs from source. */
+export function releaseSteps(root: string, canIsolate: boolean): readonly Step[] {
+  const paths = separateTestFiles(root).filter((path) => !TIMING_ONLY.includes(path));
+  const files = fileSteps(root, paths, canIsolate);
+  return [CHECKS, QUICK_TESTS, SWEEP_TESTS, PREVIOUS_PACKAGES, ...files, KUBERNETES_TESTS];
+}
+
+/**
+ * Returns simulations that start at `firstSeed`, the tests of the native compiler's output, and the
+ * checks of speed.
+ */
 export function searchSteps(root: string, firstSeed: number): readonly Step[] {
   const seeds = Array.from({ length: SEED_BATCHES }, (_, batch) =>
     seedBatch(firstSeed + batch * SEEDS_PER_BATCH),
   );
-  return [...seeds, ...nativeSteps(root, firstSeed + SEED_BATCHES * SEEDS_PER_BATCH)];
+  const native = nativeSteps(root, firstSeed + SEED_BATCHES * SEEDS_PER_BATCH);
+  return [...seeds, ...native, ...timingSteps(root)];
 }

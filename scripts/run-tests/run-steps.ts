@@ -1,6 +1,7 @@
-/** Runs steps in their order: two at a time if they have lanes, and otherwise alone. */
+/** Runs steps in their order: side by side if they have lanes, and otherwise alone. */
 import { delimiter, join } from "node:path";
 import type { Journal } from "./journal";
+import { inOwnNetwork } from "./network";
 import { runInGroup } from "./process-group";
 import { formatResult } from "./report";
 import { type Result, resultOf } from "./result";
@@ -20,18 +21,20 @@ export interface RunOptions {
 const LOG_LINES_MAX = 200;
 
 /** Returns null if the step was interrupted before anything failed. */
-async function runStep(step: Step, lane: Lane | null, options: RunOptions): Promise<Result | null> {
+async function runStep(step: Step, options: RunOptions): Promise<Result | null> {
   const { journal, root, signal } = options;
   journal.forget(step);
   const env = {
     ...process.env,
     PATH: [join(root, "node_modules/.bin"), process.env.PATH].join(delimiter),
     TEST_SEED: `${journal.seed}`,
-    TEST_LANE: lane?.toString(),
+    // Only the commands of the search turn the checks of speed on.
+    TEST_TIMING: undefined,
     // With this variable, the golden traces are rewritten and cannot differ.
     UPDATE_TRACES: undefined,
   };
-  const { command, timeoutMs } = step;
+  const { timeoutMs } = step;
+  const command = step.hasOwnNetwork ? inOwnNetwork(step.command) : step.command;
   const logPath = journal.logPath(step);
   const startMs = performance.now();
   const exit = await runInGroup(command, { cwd: root, env, logPath, timeoutMs, signal });
@@ -43,7 +46,7 @@ async function runStep(step: Step, lane: Lane | null, options: RunOptions): Prom
 function printFailure(step: Step, isEarlier: boolean, { journal, print }: RunOptions): void {
   if (!isEarlier) print(journal.readLog(step).split("\n").slice(-LOG_LINES_MAX).join("\n"));
   print(`  log: ${journal.logPath(step)}`);
-  const command = step.command.join(" ").replace(/^bun /, "npx bun ");
+  const command = step.command.join(" ").replace(/(?<=^| )bun /, "npx bun ");
   print(`  replay: TEST_SEED=${journal.seed} ${command}`);
 }
 
@@ -76,10 +79,10 @@ export async function runSteps(steps: readonly Step[], options: RunOptions): Pro
   let started = 0;
   let hasTreeChanged = false;
 
-  async function runAndRecord(step: Step, lane: Lane): Promise<void> {
+  async function runAndRecord(step: Step): Promise<void> {
     const earlier = earlierResults.get(step) ?? null;
     print(`[${++started}/${steps.length}] ${step.name}`);
-    const result = earlier ?? (await runStep(step, step.lanes ? lane : null, options));
+    const result = earlier ?? (await runStep(step, options));
     if (result === null) return;
     hasTreeChanged ||= earlier === null && !isSameTree();
     if (hasTreeChanged && result.failure === null) return;
@@ -93,7 +96,7 @@ export async function runSteps(steps: readonly Step[], options: RunOptions): Pro
     while (!signal.aborted && !hasTreeChanged) {
       const step = takeStep(waiting, lane);
       if (step === undefined) return;
-      await runAndRecord(step, lane);
+      await runAndRecord(step);
     }
   }
 

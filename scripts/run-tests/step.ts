@@ -1,5 +1,5 @@
-/** A lane runs one step at a time. Its number reaches the step as `TEST_LANE`. */
-export const LANES = [1, 2] as const;
+/** A lane runs one step at a time. */
+export const LANES = [1, 2, 3] as const;
 export type Lane = (typeof LANES)[number];
 
 /** One command of a test run. */
@@ -15,6 +15,10 @@ export interface Step {
   readonly timeoutMs: number;
   /** The lanes in which it may run beside another step. Without them, it runs alone. */
   readonly lanes?: readonly Lane[] | undefined;
+  /** Runs it in a network namespace, from which it reaches neither other steps nor npm. */
+  readonly hasOwnNetwork?: boolean;
+  /** Steps with their own network rely on it, so selecting one of them selects it too. */
+  readonly isPreparation?: boolean;
   /** The exit code with which the command reports that the machine lacks a requirement. */
   readonly skipExitCode?: number;
 }
@@ -22,3 +26,9 @@ export interface Step {
 /** Returns the steps whose name contains one of the filters, or all if there is no filter. */
 export const selectSteps = (steps: readonly Step[], filters: readonly string[]): readonly Step[] =>
   steps.filter(({ name }) => filters.length === 0 || filters.some((part) => name.includes(part)));
+
+/** Adds the preparations among `steps` that the selected ones rely on. */
+export function withPreparations(steps: readonly Step[], selected: readonly Step[]) {
+  const isNeeded = selected.some(({ hasOwnNetwork }) => hasOwnNetwork);
+  return steps.filter((step) => selected.includes(step) || (isNeeded && step.isPreparation));
+}

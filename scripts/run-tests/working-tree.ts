@@ -2,6 +2,7 @@
 import { execFileSync } from "node:child_process";
 import { lstatSync, readFileSync } from "node:fs";
 import { join } from "node:path";
+import { DURATIONS_FILE } from "./durations";
 
 const git = (root: string, ...args: readonly string[]): string =>
   execFileSync("git", args, { cwd: root, encoding: "utf8", maxBuffer: Number.MAX_SAFE_INTEGER });
@@ -15,10 +16,19 @@ const lsFiles = (root: string, ...which: readonly string[]): readonly string[] =
 /** Returns the paths of all files that Git does not ignore, whether they are committed or not. */
 export const listFiles = (root: string): readonly string[] => lsFiles(root, "--cached", "--others");
 
-/** Returns a name that changes with the commit and with every uncommitted change. */
+/** Whether the working tree is exactly this commit. */
+export const isAtCommit = (root: string, commit: string): boolean =>
+  git(root, "rev-parse", "HEAD").trim() === commit && git(root, "status", "--porcelain") === "";
+
+/**
+ * Returns a name that changes with the commit and with every uncommitted change. Recorded durations
+ * affect no result, so they are left out.
+ */
 export function identifyTree(root: string): string {
   const changes = new Bun.CryptoHasher("sha256");
-  changes.update(git(root, "diff", "HEAD", "--binary", "--no-ext-diff"));
+  changes.update(
+    git(root, "diff", "HEAD", "--binary", "--no-ext-diff", "--", `:!${DURATIONS_FILE}`),
+  );
   for (const path of lsFiles(root, "--others")) {
     changes.update(`\0${path}\0`);
     if (lstatSync(join(root, path)).isFile()) changes.update(readFileSync(join(root, path)));

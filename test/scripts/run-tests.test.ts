@@ -1,21 +1,37 @@
 /** Tests of the runner behind `.ci/run` and `npm run test:release`, on small temporary projects. */
 import { afterEach, beforeEach, describe, expect, test } from "bun:test";
-import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import {
+  cpSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
+import {
+  DURATIONS_FILE,
+  longestFirst,
+  readDurations,
+  recordDurations,
+} from "../../scripts/run-tests/durations";
 import { Journal } from "../../scripts/run-tests/journal";
-import { RUN_ALONE, RUN_IN_FIRST_LANE } from "../../scripts/run-tests/lanes";
+import { RUN_IN_FIRST_LANE } from "../../scripts/run-tests/lanes";
 import { tryLock } from "../../scripts/run-tests/lock";
+import { canIsolateNetwork } from "../../scripts/run-tests/network";
 import {
   CI_SEED,
   ciSteps,
   guaranteeTests,
   releaseSteps,
   searchSteps,
+  TIMING_ONLY,
 } from "../../scripts/run-tests/plans";
 import { summarize } from "../../scripts/run-tests/report";
 import { type RunOptions, runSteps } from "../../scripts/run-tests/run-steps";
-import { type Step, selectSteps } from "../../scripts/run-tests/step";
+import { type Step, selectSteps, withPreparations } from "../../scripts/run-tests/step";
 import { identifySettings, identifyTree } from "../../scripts/run-tests/working-tree";
 import { projectRoot } from "../architecture/source";
 import { hasPrograms, requires } from "../support/requirements";
@@ -39,6 +55,12 @@ async function git(...args: readonly string[]): Promise<void> {
   const author = ["-c", "user.name=test", "-c", "user.email=test@example.com"];
   const command = ["git", ...author, "-c", "commit.gpgSign=false", ...args];
   expect((await runProgram(command, { cwd: root })).exitCode).toBe(0);
+}
+
+async function commitAll(): Promise<void> {
+  await git("init");
+  await git("add", ".");
+  await git("commit", "-m", "first");
 }
 
 function shell(name: string, script: string, changes: Partial<Step> = {}): Step {
@@ -149,19 +171,21 @@ describe("the report", () => {
 });
 
 describe("lanes", () => {
-  const inLanes = (name: string, script: string, lanes = [1, 2]) => shell(name, script, { lanes });
+  const inLanes = (name: string, script: string, lanes = [1, 2, 3]) =>
+    shell(name, script, { lanes });
   const waitFor = (file: string) => `until [ -e ${file} ]; do sleep 0.01; done`;
 
-  test("run two steps at a time, and the other steps alone", async () => {
-    const log = (name: string) => `echo ${name} $TEST_LANE >> ran`;
+  test("run three steps at a time, and the other steps alone", async () => {
+    const log = (name: string) => `echo ${name} >> ran`;
     const { isPassed } = await run([
       shell("before", log("before")),
       inLanes("a", `${waitFor("c-ran")}; ${log("a")}`, [1]),
       inLanes("b", log("b"), [1]),
-      inLanes("c", `${log("c")}; : > c-ran`),
+      inLanes("c", `${waitFor("d-ran")}; ${log("c")}; : > c-ran`),
+      inLanes("d", `${log("d")}; : > d-ran`),
       shell("after", log("after")),
     ]);
-    expect([isPassed, read("ran")]).toEqual([true, "before\nc 2\na 1\nb 1\nafter\n"]);
+    expect([isPassed, read("ran")]).toEqual([true, "before\nd\nc\na\nb\nafter\n"]);
   });
 
   test("both stop at an interruption, and both steps run again", async () => {
@@ -174,7 +198,11 @@ describe("lanes", () => {
   });
 
   test("record no success that overlapped a change, even if it was undone", async () => {
-    const steps = [inLanes("a", "true"), inLanes("b", waitFor("undone")), inLanes("c", ": > c")];
+    const steps = [
+      inLanes("a", "true"),
+      inLanes("b", waitFor("undone")),
+      inLanes("c", ": > c", [1]),
+    ];
     const isSameTree = () => {
       const isUndone = existsSync(join(root, "undone"));
       write("undone", "");
@@ -184,14 +212,100 @@ describe("lanes", () => {
     expect(existsSync(join(root, "c"))).toBe(false);
   });
 
-  test("get separate ports", async () => {
-    const ports = join(projectRoot, "test/cluster/harness/ports.ts");
-    const program = `import { freeDevPort, freePort } from "${ports}";
-      const some = Array.from({ length: 50 }, () => [freePort(), freeDevPort() + 1_005]);
-      await Bun.write(process.env.TEST_LANE, JSON.stringify(some.flat()));`;
-    const command = [process.execPath, "-e", program];
-    await run([1, 2].map((lane) => shell(`${lane}`, "", { command, lanes: [lane] })));
-    expect(Math.max(...JSON.parse(read("1")))).toBeLessThan(Math.min(...JSON.parse(read("2"))));
+  const canIsolate = requires(canIsolateNetwork(), "no network namespaces");
+  test.if(canIsolate)("cannot reach each other's ports, and can use the same one", async () => {
+    using host = Bun.serve({ hostname: "127.0.0.1", port: 0, fetch: () => new Response("host") });
+    // Each step serves the host's port and one of its own, and probes while the other one serves.
+    write(
+      "step.ts",
+      `const [name, other] = process.argv.slice(2);
+      const serve = (port) =>
+        Bun.serve({ hostname: "127.0.0.1", port, fetch: () => new Response(name) });
+      const get = (port) =>
+        fetch("http://127.0.0.1:" + port).then((response) => response.text(), () => "refused");
+      const meet = async (stage) => {
+        await Bun.write(name + stage, "");
+        while (!(await Bun.file(other + stage).exists())) await Bun.sleep(5);
+      };
+      const ports = { a: 20_001, b: 20_002 };
+      for (const port of [${host.port}, ports[name]]) serve(port);
+      await meet(".serves");
+      await Bun.write(name, (await Promise.all([${host.port}, ports.a, ports.b].map(get))).join());
+      await meet(".probed");
+      process.exit();`,
+    );
+    const steps = ["a b", "b a"].map((names) => ({
+      ...inLanes(names, `no_proxy='*' exec '${process.execPath}' step.ts ${names}`),
+      hasOwnNetwork: true,
+    }));
+    expect((await run(steps)).isPassed).toBe(true);
+    expect([read("a"), read("b")]).toEqual(["a,a,refused", "b,refused,b"]);
+  });
+});
+
+describe("durations", () => {
+  test("start the steps of a single lane first, then unknown steps, then the longest", () => {
+    const steps = ["short", "long", "new"].map((name) => shell(name, "", { lanes: [1, 2, 3] }));
+    const seconds = { short: 2, long: 30, bound: 1 };
+    const ordered = longestFirst([...steps, shell("bound", "", { lanes: [1] })], seconds);
+    expect(ordered.map(({ name }) => name)).toEqual(["bound", "new", "long", "short"]);
+  });
+
+  test("are recorded for passed steps, without starting a new run", async () => {
+    const search = { other: 4 };
+    write(DURATIONS_FILE, JSON.stringify({ release: { passes: 1, fails: 2, gone: 3 }, search }));
+    write(".gitignore", "run");
+    await commitAll();
+    const tree = identifyTree(root);
+    const journal = new Journal(join(root, "run"), 7);
+    const steps = [shell("passes", "true"), shell("fails", "false"), shell("waits", "true")];
+    await run(steps.slice(0, 2));
+    journal.record(steps[0], { ...journal.resultOf(steps[0]), seconds: 9 });
+    expect(recordDurations(root, "release", steps, journal)).toBe(1);
+    expect(readDurations(root)).toEqual({ release: { passes: 9, fails: 2 }, search });
+    expect(identifyTree(root)).toBe(tree);
+  });
+});
+
+describe("a pass of CI", () => {
+  const GUARANTEE = "test/cluster/faults/one.test.ts";
+  const runner = (...args: readonly string[]) =>
+    runProgram([process.execPath, "scripts/run-tests.ts", ...args], { cwd: root });
+
+  /** Runs the guarantee's test in CI and in the release check. Returns how often it ran. */
+  async function countRuns(duringQuickTests: () => unknown): Promise<number> {
+    for (const path of ["scripts/run-tests.ts", "scripts/run-tests", DURATIONS_FILE]) {
+      cpSync(join(projectRoot, path), join(root, path), { recursive: true });
+    }
+    write(".gitignore", ".test-runs\nran");
+    write("bunfig.toml", '[test]\nroot = "test"\npathIgnorePatterns = ["test/cluster/**"]');
+    write("docs/internals/testing.md", "| 1 | Durability. | `one` |");
+    write("test/cluster/harness/install-previous-release.ts", "");
+    write(GUARANTEE, `require("node:fs").appendFileSync("ran", "x"); ${PASS}`);
+    await commitAll();
+    const commit = (await runProgram(["git", "rev-parse", "HEAD"], { cwd: root })).stdout.trim();
+    await duringQuickTests();
+    for (const args of [["ci", "--quick-commit", commit], ["release"]]) {
+      const { stdout } = await runner(...args, GUARANTEE);
+      expect(stdout).toMatch(/\n\d passed, 0 failed\n$/);
+    }
+    return read("ran").length;
+  }
+
+  test("counts for the release check of the same commit", async () => {
+    expect(await countRuns(() => {})).toBe(1);
+  });
+
+  test("does not count if the working tree has changed", async () => {
+    expect(await countRuns(() => write("untracked", ""))).toBe(2);
+  });
+
+  test("does not replace a failure", async () => {
+    const step = shell("a", "false");
+    await run([step]);
+    const journal = new Journal(join(root, "run"), 7);
+    journal.adopt(step, { ...journal.resultOf(step), failed: 0, failure: null });
+    expect(journal.resultOf(step).failed).toBe(1);
   });
 });
 
@@ -303,16 +417,16 @@ describe("child processes", () => {
 describe("the plans", () => {
   test("CI requires a test for each guarantee", () => {
     const page = readOwn("docs/internals/testing.md");
-    const guarantees = selectSteps(ciSteps(projectRoot), ["test/cluster"]);
-    expect(guarantees.map(({ name }) => name)).toEqual([...new Set(guaranteeTests(page))]);
+    const guarantees = selectSteps(ciSteps(projectRoot, true), ["test/cluster"]);
+    expect(new Set(guarantees.map(({ name }) => name))).toEqual(new Set(guaranteeTests(page)));
     expect(guarantees.filter(({ kind }) => kind !== "requiredTests")).toEqual([]);
     expect(guarantees.filter(({ name }) => !existsSync(join(projectRoot, name)))).toEqual([]);
   });
 
   const isCheckout = requires(existsSync(join(projectRoot, ".git")), "not a Git checkout");
   test.if(isCheckout)("only the search tests the native binary", () => {
-    const ci = ciSteps(projectRoot);
-    const others = [...ci, ...releaseSteps(projectRoot)];
+    const ci = ciSteps(projectRoot, true);
+    const others = [...ci, ...releaseSteps(projectRoot, true)];
     expect(selectSteps(others, ["native/", "mixed-kinds"])).toEqual([]);
     const [files, seeds] = selectSteps(searchSteps(projectRoot, 1), ["native/"]);
     for (const { name } of selectSteps(ci, ["test/cluster"])) expect(files.command).toContain(name);
@@ -322,12 +436,31 @@ describe("the plans", () => {
     expect(seeds.command.join(" ")).toEndWith("--seeds 200 --from 1001 --compare-native");
   });
 
-  test.if(isCheckout)("the lists of lanes name only existing steps", () => {
-    const steps = releaseSteps(projectRoot);
-    const alone = selectSteps(steps, ["test/cluster/"]).filter(({ lanes }) => !lanes);
-    expect(alone.map(({ name }) => name)).toEqual(RUN_ALONE);
+  test.if(isCheckout)("only the first lane uses the machine's network", () => {
+    const steps = releaseSteps(projectRoot, true);
+    const shared = steps.filter(({ hasOwnNetwork, lanes }) => lanes && !hasOwnNetwork);
+    expect(shared).toEqual(selectSteps(steps, RUN_IN_FIRST_LANE));
     for (const prefix of RUN_IN_FIRST_LANE) {
-      expect(selectSteps(steps, [prefix]).map(({ lanes }) => lanes)).toContainEqual([1]);
+      const lanes = selectSteps(steps, [prefix]).map(({ lanes }) => `${lanes}`);
+      expect(new Set(lanes)).toEqual(new Set(["1"]));
+    }
+    const selected = withPreparations(steps, selectSteps(steps, ["leader-kill"]));
+    expect(selected.map(({ name }) => name)).toEqual(["previous-packages", expect.any(String)]);
+  });
+
+  test("steps run alone on a machine without network namespaces", () => {
+    const steps = ciSteps(projectRoot, false);
+    expect(steps.filter(({ hasOwnNetwork, lanes }) => lanes || hasOwnNetwork)).toEqual([]);
+  });
+
+  test.if(isCheckout)("only the search checks speed, and it runs each file alone", () => {
+    const release = releaseSteps(projectRoot, true);
+    const search = selectSteps(searchSteps(projectRoot, 1), ["timing/"]);
+    expect(selectSteps(release, TIMING_ONLY)).toEqual([]);
+    expect(selectSteps(release, ["failover-time"])).toHaveLength(1);
+    for (const name of [...TIMING_ONLY, "failover-time"]) {
+      const [{ command, lanes }] = selectSteps(search, [name]);
+      expect([command[1], lanes]).toEqual(["TEST_TIMING=1", undefined]);
     }
   });
 
@@ -360,16 +493,20 @@ describe("the plans", () => {
     const others = ["test/cluster/a.test.ts", "test/slow/a.slow.test.ts", "test/slow/helper.ts"];
     for (const path of [...separate, ...others]) write(path, "");
     write("docs/internals/testing.md", "| 1 | Durability. | `one` |");
+    write(DURATIONS_FILE, '{ "release": {} }');
     await git("init");
-    const steps = selectSteps(releaseSteps(root), [".ts"]);
+    const steps = selectSteps(releaseSteps(root, true), [".ts"]);
     expect(steps.map(({ name }) => name)).toEqual(separate);
   });
 });
 
-test("the command line fails for an unknown option, or a filter that matches no step", async () => {
+test("the command line has a help, and rejects unknown options and filters", async () => {
   const command = [process.execPath, "scripts/run-tests.ts", "ci", "--list"];
   const list = (filter: string) => runProgram([...command, filter], { cwd: projectRoot });
   expect(await list("check")).toMatchObject({ exitCode: 0, stdout: "check\n" });
   expect(await list("no-such-step")).toMatchObject({ exitCode: 2, stdout: "" });
-  expect(await list("--help")).toMatchObject({ exitCode: 2, stdout: "" });
+  const stderr = expect.stringMatching(/^Unknown option.*\nusage: /);
+  expect(await list("--wrong")).toMatchObject({ exitCode: 2, stdout: "", stderr });
+  const stdout = expect.stringMatching(/^usage: /);
+  expect(await list("--help")).toMatchObject({ exitCode: 0, stdout, stderr: "" });
 });

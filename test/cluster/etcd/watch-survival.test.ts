@@ -4,7 +4,7 @@
  */
 import { expect, test } from "bun:test";
 import { hasPrograms } from "../../support/requirements";
-import { EVENT_MS_MAX } from "../../support/timeouts";
+import { EVENT_MS_MAX, realMs } from "../../support/timeouts";
 import { eventually, pause } from "../harness/deadline";
 import { onBalsa, onEtcd, type Store, untilHealthy } from "./programs";
 
@@ -70,7 +70,9 @@ async function countSurvivors(store: Store, fault: string, login: readonly strin
     const hasValue = ({ output }: Watcher) => output.includes(value);
     const isWaiting = (one: Watcher) => !hasValue(one) && one.process.exitCode === null;
     while (watchers.some(isWaiting) && performance.now() < endMs) {
-      await Bun.$`${command("--command-timeout=1s", "put", "key", value)}`.quiet().nothrow();
+      await Bun.$`${command(`--command-timeout=${realMs(1_000)}ms`, "put", "key", value)}`
+        .quiet()
+        .nothrow();
       await pause(100);
     }
     return watchers.filter(hasValue).length;

@@ -9,6 +9,7 @@ import { EVENT_MS_MAX } from "../../support/timeouts";
 import { withCluster } from "../harness/cluster";
 import { eventually } from "../harness/deadline";
 import { startNginx } from "../harness/nginx";
+import { isTimed } from "../harness/timing";
 
 const folder = mkdtempSync(join(tmpdir(), "balsa-streams-"));
 afterAll(() => rmSync(folder, { recursive: true }));
@@ -25,7 +26,7 @@ async function runProgram(runtime: string, endpoints: readonly string[], rounds 
   const child = Bun.spawn([runtime, program, bundle, endpoints.join(), `${rounds}`]);
   const { lingeredMs, ...seen } = await child.stdout.json();
   expect(seen).toEqual({ failures: [], total: rounds });
-  expect(lingeredMs).toBeLessThan(DUPLEX_IDLE_MS - 1_000);
+  if (isTimed) expect(lingeredMs).toBeLessThan(DUPLEX_IDLE_MS - 1_000);
 }
 
 async function requestsTo(address: string, route: string): Promise<number> {

@@ -7,8 +7,9 @@ import { projectRoot } from "../../architecture/source";
 import { EVENT_MS_MAX } from "../../support/timeouts";
 import { type Cluster, STEADY_LEADER, withCluster } from "../harness/cluster";
 import { eventually } from "../harness/deadline";
+import { isTimed } from "../harness/timing";
 
-const CALLS = 100_000;
+const CALLS = isTimed ? 100_000 : 20_000;
 const TEST_MS = 360_000;
 
 /** Lists the followers first. */
@@ -38,7 +39,7 @@ test.each([
       const { settledBeforeRenewal, socketsMax, ...outcome } = await child.stdout.json();
       console.log(`${name} had at most ${socketsMax} sockets`);
       expect(outcome).toEqual({ failures: [], counter: 0.1 * CALLS, keys: 0.49 * CALLS });
-      expect(settledBeforeRenewal).toBeLessThan(CALLS / 4);
+      if (isTimed) expect(settledBeforeRenewal).toBeLessThan(CALLS / 4);
       // Connections to an endpoint stay open for a while after the client has moved on.
       expect(socketsMax).toBeLessThanOrEqual(endpoints.length * (REQUESTS_MAX + 16));
     }),

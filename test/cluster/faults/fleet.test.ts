@@ -14,9 +14,10 @@ import { eventually, pause } from "../harness/deadline";
 import { checkOutVersion, hasVersion } from "../harness/earlier-version";
 import type { NodeProcess } from "../harness/node-process";
 import { sized } from "../harness/size";
+import { isTimed } from "../harness/timing";
 import { bash } from "../harness/wrappers";
 
-const INSTANCES = sized(100, 3_000);
+const INSTANCES = isTimed ? sized(100, 3_000) : 20;
 /** The instances that use each real client. */
 const CLIENTS = sized(5, 50);
 const WAIT_MS = 60_000;

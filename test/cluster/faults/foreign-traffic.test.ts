@@ -6,6 +6,7 @@ import { type Cluster, STEADY_LEADER, withCluster } from "../harness/cluster";
 import { eventually, pause } from "../harness/deadline";
 import { NodeProcess } from "../harness/node-process";
 import { freePort } from "../harness/ports";
+import { isTimed } from "../harness/timing";
 
 const ROUNDS = 60;
 const BYTES_MAX = 100_000;
@@ -23,7 +24,8 @@ async function sendBytes(port: number, bytes: Uint8Array): Promise<void> {
 async function undisturbed(cluster: Cluster, scenario: (leader: NodeProcess) => Promise<void>) {
   const before = await cluster.status(await cluster.leader());
   await scenario(await cluster.leader());
-  expect(await cluster.writable()).toBeLessThan(realMs(1_000));
+  const outageMs = await cluster.writable();
+  if (isTimed) expect(outageMs).toBeLessThan(realMs(1_000));
   expect(cluster.running).toHaveLength(cluster.nodes.length);
   expect((await cluster.status(await cluster.leader())).term).toBe(before.term);
 }

@@ -7,12 +7,14 @@ import { EVENT_MS_MAX, realMs } from "../../support/timeouts";
 import type { Cluster } from "../harness/cluster";
 import { eventually } from "../harness/deadline";
 import { mayMount, resizeDisk, withSmallDisks } from "../harness/small-disks";
+import { BUSY_MACHINE_FLAGS, isTimed } from "../harness/timing";
 
 /** The reserve of 16 MiB, and a few MiB of log. */
 const SMALL_DISK = "size=28m";
 const LARGE_DISK = "size=128m";
 const VALUE = "x".repeat(256 * 1024);
 const SETS_MAX = 100;
+const flags = BUSY_MACHINE_FLAGS;
 /** Maximum duration of a set during a leadership transfer. */
 const SET_MS_MAX = 4_000;
 
@@ -35,7 +37,7 @@ async function fill(cluster: Cluster) {
 }
 
 test.skipIf(!mayMount)("one full follower does not stop the cluster", () =>
-  withSmallDisks({ ids: [1], size: SMALL_DISK }, async (cluster) => {
+  withSmallDisks({ ids: [1], size: SMALL_DISK, flags }, async (cluster) => {
     const { taken } = await fill(cluster);
     expect(taken).toBe(SETS_MAX);
     await cluster.writable();
@@ -43,7 +45,7 @@ test.skipIf(!mayMount)("one full follower does not stop the cluster", () =>
 );
 
 test.skipIf(!mayMount)("a leader with a full disk hands over and rejects no set", () =>
-  withSmallDisks({ ids: [1, 2, 3], size: LARGE_DISK }, async (cluster) => {
+  withSmallDisks({ ids: [1, 2, 3], size: LARGE_DISK, flags }, async (cluster) => {
     await cluster.writable();
     const full = await cluster.leader();
     expect(resizeDisk(full, SMALL_DISK)).toBe(true);
@@ -51,7 +53,7 @@ test.skipIf(!mayMount)("a leader with a full disk hands over and rejects no set"
     for (const _ of ["reserve", "last byte"]) {
       const { refusal, slowestMs, taken } = await fill(cluster);
       expect([taken, refusal]).toEqual([SETS_MAX, null]);
-      expect(slowestMs).toBeLessThan(realMs(SET_MS_MAX));
+      if (isTimed) expect(slowestMs).toBeLessThan(realMs(SET_MS_MAX));
     }
     expect(full.logTail()).toMatch(/transfers leadership to node \d.*its own disk is full/);
     const successor = await cluster.leader();
@@ -69,7 +71,7 @@ test.skipIf(!mayMount)("a leader with a full disk hands over and rejects no set"
 test.skipIf(!mayMount)(
   "with a quorum of full disks, sets get 507 and deletes work until space is freed",
   () =>
-    withSmallDisks({ ids: [1, 2, 3], size: SMALL_DISK }, async (cluster) => {
+    withSmallDisks({ ids: [1, 2, 3], size: SMALL_DISK, flags }, async (cluster) => {
       const { taken, refusal } = await fill(cluster);
       expect(taken).toBeGreaterThan(1);
       expect(refusal).toMatchObject({ status: 507, code: "out_of_space", outcome: "not_applied" });

@@ -11,6 +11,7 @@ import { EVENT_MS_MAX } from "../../support/timeouts";
 import { balsa } from "../harness/command";
 import { eventually, pause } from "../harness/deadline";
 import { NamedNodes } from "../harness/named-nodes";
+import { isTimed } from "../harness/timing";
 import { faulty } from "../harness/wrappers";
 
 const NAMES = "abc";
@@ -98,7 +99,7 @@ async function play(
   check: (incident: Incident, writer: Writer, story: Story) => void = expectOutageInBounds,
 ): Promise<void> {
   await NamedNodes.run(async (nodes) => {
-    nodes.flagsOf = () => ["--election-timeout", "1s", ...flags];
+    nodes.flagsOf = () => ["--election-timeout", isTimed ? "1s" : "2s", ...flags];
     nodes.variables = wrapper;
     nodes.start(NAMES);
     await nodes.ready("a");
@@ -125,9 +126,11 @@ async function play(
     writeFileSync(file.replace(/html$/, "json"), JSON.stringify(account, null, 2));
 
     const whole = story.sentences.join("\n");
-    const named = story.incidents.filter(
-      (each) => kinds.includes(each.kind) || !NOISE.includes(each.kind),
-    );
+    // A busy machine can cause incidents of any kind, besides those of the scenario.
+    const isCaused = ({ kind, title }: Incident) =>
+      kinds.some((caused, at) => kind === caused && title.includes(titles[at]));
+    const isNamed = ({ kind }: Incident) => kinds.includes(kind) || !NOISE.includes(kind);
+    const named = story.incidents.filter(isTimed ? isNamed : isCaused);
     expect(
       named.map((each) => each.kind),
       whole,
@@ -138,6 +141,7 @@ async function play(
 }
 
 function expectOutageInBounds({ outages, text }: Incident, { outageMs }: Writer): void {
+  if (!isTimed) return;
   expect(outages, text).toHaveLength(1);
   expect(outageMs, text).toBeGreaterThanOrEqual(outages[0].min_ms - WRITER_ERROR_MS);
   expect(outageMs, text).toBeLessThanOrEqual(outages[0].max_ms + WRITER_ERROR_MS);
@@ -168,26 +172,27 @@ test("names a partition", () =>
     },
   }));
 
-test("names slow disks, which delay writes but fail none", () =>
-  play(
-    {
-      kinds: ["slow_disk"],
-      wrapper: faulty("slow-sync"),
-      async cause({ followers, nodes }) {
-        for (const name of followers) nodes.node(name).signal("SIGUSR2");
-        await pause(9_000);
-        for (const name of followers) nodes.node(name).signal("SIGUSR2");
-        await pause(7_000);
-        return [`nodes ${followers.join(" and ")} were slow`];
+if (isTimed) {
+  test("names slow disks, which delay writes but fail none", () =>
+    play(
+      {
+        kinds: ["slow_disk"],
+        wrapper: faulty("slow-sync"),
+        async cause({ followers, nodes }) {
+          for (const name of followers) nodes.node(name).signal("SIGUSR2");
+          await pause(9_000);
+          for (const name of followers) nodes.node(name).signal("SIGUSR2");
+          await pause(7_000);
+          return [`nodes ${followers.join(" and ")} were slow`];
+        },
       },
-    },
-    ({ outages, text }, { failures, outageMs }) => {
-      expect(failures).toBe(0);
-      expect(text).toContain("syncs took about");
-      for (const { min_ms } of outages) expect(min_ms).toBeLessThan(outageMs + WRITER_ERROR_MS);
-    },
-  ));
-
+      ({ outages, text }, { failures, outageMs }) => {
+        expect(failures).toBe(0);
+        expect(text).toContain("syncs took about");
+        for (const { min_ms } of outages) expect(min_ms).toBeLessThan(outageMs + WRITER_ERROR_MS);
+      },
+    ));
+}
 test("names a full quota", () =>
   play({
     kinds: ["quota_full"],
@@ -232,6 +237,7 @@ test("dates a power cut after a calm time, and tells it as one incident", () =>
     },
     (incident, writer) => {
       expectOutageInBounds(incident, writer);
+      if (!isTimed) return;
       const [{ from_bounds, min_ms }] = incident.outages;
       const [earliestMs, latestMs] = from_bounds;
       expect(writer.outageFromMs).toBeWithin(
@@ -267,7 +273,7 @@ test("tells the kill of a leader before the shutdown that followed it", () =>
       const maxMs = incidents
         .flatMap(({ outages }) => outages)
         .reduce((sum, { max_ms }) => sum + max_ms, 0);
-      expect(maxMs + WRITER_ERROR_MS, text).toBeGreaterThan(outageMs);
+      if (isTimed) expect(maxMs + WRITER_ERROR_MS, text).toBeGreaterThan(outageMs);
     },
   ));
 

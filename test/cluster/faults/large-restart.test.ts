@@ -6,6 +6,7 @@ import { withCluster } from "../harness/cluster";
 import { eventually } from "../harness/deadline";
 import { foundedWith } from "../harness/founding-data";
 import { sized } from "../harness/size";
+import { isTimed } from "../harness/timing";
 
 const SERVING_MS_MAX = 30_000;
 const KEYS = sized(100_000, 1_000_000);
@@ -48,7 +49,7 @@ for (const [how, end] of [
             ?.slice(8),
         ),
       ).toBeGreaterThan(ENTRIES);
-      expect(tookMs).toBeLessThan(SERVING_MS_MAX);
+      if (isTimed) expect(tookMs).toBeLessThan(SERVING_MS_MAX);
       expect(await digestOf(cluster, node)).toEqual(held);
     }));
 }

@@ -7,6 +7,7 @@ import { projectRoot } from "../../architecture/source";
 import { hasPrograms } from "../../support/requirements";
 import { withCluster } from "../harness/cluster";
 import { environmentOf, spawnBalsa } from "../harness/command";
+import { isTimed } from "../harness/timing";
 
 const LAUNCHER = join(projectRoot, "src/balsa.sh");
 const project = mkdtempSync(join(tmpdir(), "balsa-project-"));
@@ -46,7 +47,7 @@ test.skipIf(!hasPrograms({ flock: "util-linux" }))(
 
 test("a command that ignores SIGTERM is dead before its lease can expire", () =>
   withCluster({ size: 1 }, async ({ nodes }) => {
-    const script = 'trap "" TERM; echo started; sleep 30; :';
+    const script = 'trap "" TERM; echo started; sleep 30; echo survived';
     const holder = spawnBalsa(nodes, ["lock", "job", "--ttl", "4s", "--", "sh", "-c", script]);
     const reader = holder.stdout.getReader();
     await reader.read();
@@ -57,7 +58,7 @@ test("a command that ignores SIGTERM is dead before its lease can expire", () =>
     while (await Bun.file(`/proc/${shell}/stat`).exists()) await Bun.sleep(10);
     const livedMs = performance.now() - cutAtMs;
     nodes[0].signal("SIGCONT");
-    expect(livedMs).toBeLessThan(4_000);
+    if (isTimed) expect(livedMs).toBeLessThan(4_000);
     // The pipe closes when balsa and every process of the command have exited.
     expect((await reader.read()).done).toBe(true);
     expect(await holder.exited).toBe(1);

@@ -2,10 +2,11 @@
  * With two of three nodes down, the last reports accurate errors and status (guarantees 3 and 7).
  */
 import { expect, test } from "bun:test";
-import { realMs } from "../../support/timeouts";
+import { EVENT_MS_MAX, realMs } from "../../support/timeouts";
 import { type Cluster, withCluster } from "../harness/cluster";
 import { eventually } from "../harness/deadline";
 import type { NodeProcess } from "../harness/node-process";
+import { isTimed } from "../harness/timing";
 
 const TIMEOUT_MS = 1_000;
 /** How long after the requested timeout a response may arrive. */
@@ -24,7 +25,7 @@ async function expectRefusedWrite(cluster: Cluster, last: NodeProcess, key: stri
     cluster.withClient(last, (client) => client.set(key, "lonely", { timeoutMs: TIMEOUT_MS })),
   );
   if (answer.ok) throw new Error("a write was acknowledged without a quorum");
-  expect(tookMs).toBeLessThan(TIMEOUT_MS + realMs(MARGIN_MS));
+  if (isTimed) expect(tookMs).toBeLessThan(TIMEOUT_MS + realMs(MARGIN_MS));
   expect(answer.status === 503 || answer.status === 504).toBe(true);
   expect(["not_applied", "unknown"]).toContain(answer.outcome ?? "null");
   return answer.outcome;
@@ -35,13 +36,13 @@ async function expectIsolatedNode(cluster: Cluster, last: NodeProcess) {
   const options = { timeoutMs: TIMEOUT_MS };
   const fresh = await timed(cluster.withClient(last, (client) => client.get("before", options)));
   expect(fresh.answer.ok).toBe(false);
-  expect(fresh.tookMs).toBeLessThan(TIMEOUT_MS + realMs(MARGIN_MS));
+  if (isTimed) expect(fresh.tookMs).toBeLessThan(TIMEOUT_MS + realMs(MARGIN_MS));
   const stale = await cluster.withClient(last, (client) => client.get("before", { stale: true }));
   if (!stale.ok) throw new Error(`a stale read was refused: ${stale.detail}`);
   expect(stale.body.value).toBe("kept");
   expect(stale.headers["x-balsa-staleness-ms"]).toMatch(/^(\d+|unknown)$/);
   const { answer: status, tookMs } = await timed(cluster.status(last));
-  expect(tookMs).toBeLessThan(realMs(STATUS_MS_MAX));
+  if (isTimed) expect(tookMs).toBeLessThan(realMs(STATUS_MS_MAX));
   expect(status.leader).toBeNull();
   expect(status.quorum).toEqual({ voters: 3, needed: 2, reachable: 1 });
   expect(status.nodes.filter(({ healthy }) => healthy).map(({ id }) => id)).toEqual([last.id]);
@@ -59,7 +60,8 @@ for (const survivor of ["leader", "follower"] as const) {
       await Promise.all(dead.map((node) => node.kill()));
 
       const first = await expectRefusedWrite(cluster, last, "first");
-      await eventually("the leader to notice that nobody answers", realMs(TIMEOUT_MS), async () =>
+      const noticeMs = isTimed ? realMs(TIMEOUT_MS) : EVENT_MS_MAX;
+      await eventually("the leader to notice that nobody answers", noticeMs, async () =>
         (await cluster.status(last)).leader === null ? true : null,
       );
       expect(await expectRefusedWrite(cluster, last, "second")).toBe("not_applied");

@@ -9,12 +9,13 @@ import { underLoad } from "../harness/load";
 import { grow, shrink, votersBy } from "../harness/members";
 import type { NodeProcess } from "../harness/node-process";
 import { sized } from "../harness/size";
+import { isTimed } from "../harness/timing";
 
 const ROUNDS = sized(1, 5);
 /** A request that a change leaves unanswered waits this long. */
 const REQUEST_TIMEOUT_MS = 20_000;
-/** CI must not depend on a fast machine, so there it only checks that no request times out. */
-const slowestMsMax = () => (process.env.CI ? REQUEST_TIMEOUT_MS : realMs(2_000));
+/** On a busy machine, it suffices that no request times out. */
+const slowestMsMax = () => (isTimed ? realMs(2_000) : REQUEST_TIMEOUT_MS);
 const flags = STEADY_LEADER;
 const WRITES_BETWEEN = 200;
 
@@ -33,7 +34,7 @@ class StepReporter {
     await this.history.moreWrites(WRITES_BETWEEN);
     const slowestMs = this.history.slowestMs(startMs);
     console.log(`${what}: ${Math.round(tookMs)} ms, slowest request ${Math.round(slowestMs)} ms`);
-    expect((await this.term()) - before).toBe(elections);
+    if (isTimed) expect((await this.term()) - before).toBe(elections);
   }
 
   private async term() {
@@ -77,7 +78,7 @@ test(`resizing 3 → 5 → 3 ${ROUNDS} times loses no write and stalls no client
     );
     expect(history.failures).toEqual([]);
     expect(history.slowestMs()).toBeLessThan(slowestMsMax());
-    expect(timeoutsOf(founders)).toBe(timeouts);
+    if (isTimed) expect(timeoutsOf(founders)).toBe(timeouts);
     for (const node of cluster.nodes) {
       const ids = cluster.nodes.map(({ id }) => id);
       expect(await votersBy(cluster, node)).toEqual(ids.sort((a, b) => a - b));

@@ -2,19 +2,19 @@
 import { expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { EVENT_MS_MAX } from "../../support/timeouts";
+import { EVENT_MS_MAX, TEST_MS_MAX } from "../../support/timeouts";
 import { enableAccounts, requestAs } from "../harness/accounts";
 import { withCluster } from "../harness/cluster";
 import { eventually } from "../harness/deadline";
+import { BUSY_MACHINE_FLAGS, isTimed } from "../harness/timing";
 
-const TEST_MS_MAX = 60_000;
 /** The guaranteed maximum time that a stream stays open after its permission is revoked. */
 const STREAM_MS_MAX = 1_000;
 
 test(
   "a removed account cannot read or write, even through a node that was paused",
   () =>
-    withCluster({}, async (cluster) => {
+    withCluster({ flags: BUSY_MACHINE_FLAGS }, async (cluster) => {
       const leader = await cluster.leader();
       const [frozen, other] = cluster.others(leader);
       if (!frozen || !other) throw new Error("expected three nodes");
@@ -40,7 +40,7 @@ test(
       for (const [at, node] of cluster.nodes.entries()) {
         if (node === frozen) continue;
         expect(await streams[at]?.text()).toContain('"code":"forbidden"');
-        expect(performance.now() - removedMs).toBeLessThan(STREAM_MS_MAX);
+        if (isTimed) expect(performance.now() - removedMs).toBeLessThan(STREAM_MS_MAX);
       }
       frozen.signal("SIGCONT");
       for (const response of await Promise.all(late)) {
@@ -70,7 +70,7 @@ test(
 test(
   "--disable-accounts turns authentication off and is recorded in the audit log",
   () =>
-    withCluster({}, async (cluster) => {
+    withCluster({ flags: BUSY_MACHINE_FLAGS }, async (cluster) => {
       const leader = await cluster.leader();
       const [node] = cluster.others(leader);
       if (!node) throw new Error("expected three nodes");

@@ -1,10 +1,8 @@
 /** Free ports for nodes. */
 
-/** A port is checked but not held, so each lane of the release check has its own half. */
-const LANE = process.env.TEST_LANE;
 /** Below the kernel's ephemeral port range, so that no outgoing connection takes a port first. */
-const PORT_MIN = LANE === "2" ? 26_000 : 20_000;
-const PORT_MAX = LANE === "1" ? 26_000 : 32_000;
+const PORT_MIN = 20_000;
+const PORT_MAX = 32_000;
 const TRIES_MAX = 1_000;
 
 const handedOut = new Set<number>();

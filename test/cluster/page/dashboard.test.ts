@@ -18,6 +18,7 @@ import { type Cluster, withCluster } from "../harness/cluster";
 import { eventually } from "../harness/deadline";
 import { membershipRequest } from "../harness/members";
 import type { NodeProcess } from "../harness/node-process";
+import { isTimed } from "../harness/timing";
 import {
   expectEveryPanelFilled,
   rolesOf,
@@ -30,9 +31,9 @@ import {
 } from "./page-actions";
 
 /** The page must show the new leader this soon after the kill, given an idle core. */
-const failoverMsMax = () => realMs(3_000);
+const failoverMsMax = () => (isTimed ? realMs(3_000) : EVENT_MS_MAX);
 /** The page must show the dead node this soon after the kill, given an idle core. */
-const deathMsMax = () => realMs(2_000);
+const deathMsMax = () => (isTimed ? realMs(2_000) : EVENT_MS_MAX);
 /** If set, screenshots for the documentation are saved to this directory. */
 const shotsDirectory = process.env.BALSA_SCREENSHOTS;
 
