@@ -3,6 +3,7 @@ import { expect, test } from "bun:test";
 import { hasPrograms } from "../../support/requirements";
 import { EVENT_MS_MAX } from "../../support/timeouts";
 import { eventually } from "../harness/deadline";
+import { BUSY_MACHINE_FLAGS } from "../harness/timing";
 import { Kubernetes, type KubernetesObject, type WatchEvent } from "./kubernetes";
 import { onBalsa, onEtcd, type Store } from "./programs";
 
@@ -121,7 +122,7 @@ async function playOn({ killLeader, name, ports }: Store): Promise<void> {
 
 test.skipIf(!hasKubernetes)(
   "Kubernetes runs on Balsa, and does not miss a change when the leader dies",
-  () => onBalsa(playOn),
+  () => onBalsa(playOn, BUSY_MACHINE_FLAGS),
 );
 
 test.skipIf(!hasKubernetes || !hasEtcd)("Kubernetes passes the same test on etcd", () =>

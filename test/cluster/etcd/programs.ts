@@ -107,10 +107,13 @@ export interface Store {
   start(at: number): void;
 }
 
-export async function onBalsa(scenario: (store: Store) => Promise<void>): Promise<void> {
+export async function onBalsa(
+  scenario: (store: Store) => Promise<void>,
+  flags: readonly string[] = [],
+): Promise<void> {
   const ports = [freePort(), freePort(), freePort()];
   const flagsOf = (id: number) => ["--etcd", `127.0.0.1:${ports[id - 1]}`];
-  await withCluster({ flagsOf }, (cluster) => {
+  await withCluster({ flags, flagsOf }, (cluster) => {
     return scenario({
       name: "Balsa",
       ports,
