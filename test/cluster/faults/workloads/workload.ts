@@ -6,7 +6,7 @@ import { endpointsOf } from "../../harness/steady-writes";
 export interface Workload {
   /** One for each concurrent caller. The test repeats each until the last kill is over. */
   readonly steps: readonly (() => Promise<unknown>)[];
-  /** The work done so far. The test waits for one more unit before each kill and each restart. */
+  /** The work done so far. The test waits for one more unit while each killed leader is down. */
   progress(): number;
   /** Checks the results after all steps have returned. */
   verify(kills: number): Promise<void> | void;
