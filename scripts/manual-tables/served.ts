@@ -1,5 +1,5 @@
 /** The tables of routes and metrics, from what the leader of a simulated cluster serves. */
-import type { BackupSchedule } from "../../src/actors/backups/backup-scheduler";
+import type { BackupSchedule } from "../../src/actors/backups/backup-schedule";
 import { defaultLimits } from "../../src/actors/limits";
 import { CallMetrics } from "../../src/api/etcd/call-metrics";
 import { metricsResponse } from "../../src/api/etcd/metrics";

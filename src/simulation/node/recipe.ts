@@ -2,7 +2,7 @@
  * What a simulated cluster passes to each of its nodes. `Node` is always `SimulatedNode`; it is a
  * type parameter to avoid an import cycle.
  */
-import type { BackupSchedule } from "../../actors/backups/backup-scheduler";
+import type { BackupSchedule } from "../../actors/backups/backup-schedule";
 import type { NodeLimits } from "../../actors/limits";
 import type { LinkLimits } from "../../actors/links/link-environment";
 import type { Transport } from "../../actors/links/transport";

@@ -1,6 +1,6 @@
 /** Flags that are risky, or differ between members. */
 import { expect, test } from "bun:test";
-import type { BackupSchedule } from "../../../src/actors/backups/backup-scheduler";
+import type { BackupSchedule } from "../../../src/actors/backups/backup-schedule";
 import { FlagCheck, type FlagCheckOptions } from "../../../src/actors/enrollment/flag-check";
 import type { Hello } from "../../../src/model/messages";
 import { BackupDirectory } from "../../../src/platform/backup-directory";

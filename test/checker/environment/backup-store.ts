@@ -1,6 +1,6 @@
 /** A backup target that all simulated nodes share. It injects faults and checks every change. */
 import { findBackups } from "../../../src/actors/backups/backup-names";
-import type { BackupSchedule } from "../../../src/actors/backups/backup-scheduler";
+import type { BackupSchedule } from "../../../src/actors/backups/backup-schedule";
 import { type BackupTarget, PARTIAL_SUFFIX } from "../../../src/actors/backups/backup-target";
 import type { Clock } from "../../../src/actors/runtime/clock";
 import type { SimulatedCluster } from "../../../src/simulation/cluster/cluster";
