@@ -1,6 +1,7 @@
 /** Routes for a node's committed log, snapshots and backups. */
 
 import { Elysia } from "elysia";
+import { chunkStream } from "../../../base/streams";
 import { isValidName, nameRule } from "../../../model/account";
 import { invalidRequest } from "../../../model/errors";
 import { LOG_ITEMS_DEFAULT } from "../../../model/limits";
@@ -11,7 +12,7 @@ import type { Service } from "../../service/service";
 import { keyFromText, prefixFromText } from "../../service/validation";
 import { type Replies, readMetadata } from "../http/replies";
 import { callOptions, readConsistency, readRevision, requestState } from "../http/requests";
-import { chunkStream, nextTurn } from "../http/streams";
+import { nextTurn } from "../http/streams";
 import { LogQuery, ReadQuery, TimeoutQuery } from "../request-schemas";
 import { anyProblems, Problem, readProblems, responseJson, SnapshotAnswer } from "../schemas";
 import { logJson } from "./log-json";

@@ -1,6 +1,7 @@
 /** Routes for leases. Keys that are attached to a lease are deleted when it expires. */
 import { Elysia } from "elysia";
 import { parseDurationMs } from "../../../base/durations";
+import { chunkStream } from "../../../base/streams";
 import type { LeaseStatus } from "../../../model/lease";
 import { LEASE_KEYS_SHOWN, LEASES_ITEMS_MAX } from "../../../model/limits";
 import type { ResponseOf } from "../../../model/request";
@@ -11,7 +12,7 @@ import type { Service } from "../../service/service";
 import { readJsonBody } from "../http/bodies";
 import type { Replies } from "../http/replies";
 import { callOptions, readLease, requestState } from "../http/requests";
-import { chunkStream, encodeChunks } from "../http/streams";
+import { encodeChunks } from "../http/streams";
 import { toKeyFields } from "../keys/json";
 import { LeaseParams, LeasesQuery, TimeoutQuery } from "../request-schemas";
 import { keyReadProblems, Problem, responseJson, writeProblems } from "../schemas";
