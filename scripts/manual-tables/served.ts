@@ -5,7 +5,7 @@ import { CallMetrics } from "../../src/api/etcd/call-metrics";
 import { metricsResponse } from "../../src/api/etcd/metrics";
 import { HttpMetrics } from "../../src/api/rest/monitoring/http-metrics";
 import { assert } from "../../src/base/assert";
-import { renderMetrics } from "../../src/observe/metric-text";
+import { renderMetrics } from "../../src/base/metric-text";
 import { processMetrics } from "../../src/program/process/process-metrics";
 import { SimulatedCluster } from "../../src/simulation/cluster/cluster";
 import { createFrontEnds, type FrontEnds } from "../../src/simulation/node/front-ends";

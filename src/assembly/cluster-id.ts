@@ -20,6 +20,5 @@ export function deriveClusterId(
     .sort();
   const hash = createSha256();
   hash.update(utf8Bytes(JSON.stringify([token, members, ...(origin === null ? [] : [origin])])));
-  const bytes = [...hash.digest().subarray(0, ID_BYTES)];
-  return clusterId(bytes.map((byte) => byte.toString(16).padStart(2, "0")).join(""));
+  return clusterId(hash.digest().subarray(0, ID_BYTES).toHex());
 }

@@ -1,7 +1,7 @@
 /** `/metrics` on the etcd port: Balsa's metrics, and the same measurements under etcd's names. */
 
 import { gauge, type Metric, type Sample } from "../../base/metric";
-import { METRICS_CONTENT_TYPE, renderMetrics } from "../../observe/metric-text";
+import { METRICS_CONTENT_TYPE, renderMetrics } from "../../base/metric-text";
 import type { PublicNodeState, Service } from "../service/service";
 import type { CallMetrics } from "./call-metrics";
 import { databaseBytes } from "./maintenance";

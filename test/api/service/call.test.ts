@@ -1,9 +1,9 @@
 /** The rules that `service.call` applies to every request. */
 import { expect, test } from "bun:test";
+import { renderMetrics } from "../../../src/base/metric-text";
 import { noLeader } from "../../../src/model/errors";
 import { REQUEST_KINDS } from "../../../src/model/request-kinds";
 import { setTxn } from "../../../src/model/single-key";
-import { renderMetrics } from "../../../src/observe/metric-text";
 import { codeOf, command, range, serviceOn, testService, text } from "./test-service";
 
 const SET = command("txn", setTxn("a", text("1")));

@@ -2,9 +2,9 @@
 import { expect, test } from "bun:test";
 import { etcdCalls } from "../../../src/api/etcd/service";
 import { SESSION_TTL_MS } from "../../../src/api/service/auth/session-tokens";
+import { renderMetrics } from "../../../src/base/metric-text";
 import { LEASE_TTL_MS_MAX } from "../../../src/model/limits";
 import { setTxn } from "../../../src/model/single-key";
-import { renderMetrics } from "../../../src/observe/metric-text";
 import { bunClock } from "../../../src/platform/clock";
 import { until } from "../../support/until";
 import { bytes, complete, contextOf, textOf } from "../etcd/test-calls";

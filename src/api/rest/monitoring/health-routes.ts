@@ -1,7 +1,7 @@
 /** Routes for monitoring: liveness, readiness and metrics. */
 import { Elysia } from "elysia";
+import { METRICS_CONTENT_TYPE, renderMetrics } from "../../../base/metric-text";
 import { RequestError } from "../../../model/errors";
-import { METRICS_CONTENT_TYPE, renderMetrics } from "../../../observe/metric-text";
 import type { Service } from "../../service/service";
 import type { Replies } from "../http/replies";
 import { callOptions, requestState } from "../http/requests";

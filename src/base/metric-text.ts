@@ -1,5 +1,5 @@
 /** Renders metrics in the Prometheus text format (prometheus.io, "Exposition formats"). */
-import type { Metric } from "../base/metric";
+import type { Metric } from "./metric";
 
 export const METRICS_CONTENT_TYPE = "text/plain; version=0.0.4; charset=utf-8";
 
