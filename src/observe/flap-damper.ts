@@ -34,8 +34,7 @@ export class FlapDamper {
   /** Returns null if the transition was not recorded, because its machine flaps. */
   record(fields: TransitionFields): Transition | null {
     const atMs = this.nowMs();
-    const bucket = this.#buckets.get(fields.machine) ?? { fullAtMs: atMs, held: null };
-    this.#buckets.set(fields.machine, bucket);
+    const bucket = this.#buckets.getOrInsert(fields.machine, { fullAtMs: atMs, held: null });
     if (bucket.held === null && hasSpareToken(bucket, atMs)) return this.#spend(bucket, fields);
     if (bucket.held === null) {
       const reason = `changes too often to record each change; the latest: ${fields.reason}`;

@@ -13,8 +13,7 @@ class PeerCounters {
   readonly byPeer = new Map<NodeId, Float64Array>();
 
   add(peer: NodeId, message: Uint8Array): void {
-    const counters = this.byPeer.get(peer) ?? new Float64Array(KIND_MAX + 2);
-    this.byPeer.set(peer, counters);
+    const counters = this.byPeer.getOrInsertComputed(peer, () => new Float64Array(KIND_MAX + 2));
     const kind = kindOf(message);
     counters[kind] = (counters[kind] ?? 0) + 1;
     counters[KIND_MAX + 1] = (counters[KIND_MAX + 1] ?? 0) + message.length;

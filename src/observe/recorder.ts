@@ -162,10 +162,9 @@ export class Recorder implements MachineWatch {
     state: MachineState<ConnectionContext>,
     cause: Cause<ConnectionEvent>,
   ): void {
-    const track =
-      this.#connections.get(peer) ??
-      this.#createTracker(`link/${peer}`, "connection", connectionDescriber(peer));
-    this.#connections.set(peer, track);
+    const track = this.#connections.getOrInsertComputed(peer, () =>
+      this.#createTracker(`link/${peer}`, "connection", connectionDescriber(peer)),
+    );
     track.observe(state, cause);
     if (state.value === "stopped") this.#connections.delete(peer);
   }
@@ -177,10 +176,9 @@ export class Recorder implements MachineWatch {
   ): void {
     // The peer has reconnected. The existing tracker continues with the new link.
     if (typeof cause !== "string" && cause.type === "link.replaced") return;
-    const track =
-      this.#acceptances.get(peer) ??
-      this.#createTracker(`acceptance/${peer}`, "acceptance", acceptanceDescriber(peer));
-    this.#acceptances.set(peer, track);
+    const track = this.#acceptances.getOrInsertComputed(peer, () =>
+      this.#createTracker(`acceptance/${peer}`, "acceptance", acceptanceDescriber(peer)),
+    );
     track.observe(state, cause);
     if (state.value === "closed") this.#acceptances.delete(peer);
   }
@@ -197,10 +195,9 @@ export class Recorder implements MachineWatch {
       this.#replicators.delete(peer);
     }
     for (const [peer, context] of progress) {
-      const track =
-        this.#replicators.get(peer) ??
-        this.#createTracker(`replicator/${peer}`, "replicator", replicatorDescriber);
-      this.#replicators.set(peer, track);
+      const track = this.#replicators.getOrInsertComputed(peer, () =>
+        this.#createTracker(`replicator/${peer}`, "replicator", replicatorDescriber),
+      );
       track.observe({ value: context.state, context }, cause);
     }
   }

@@ -25,8 +25,10 @@ export class FairQueue<Item extends { readonly holder: Holder }> {
   #longest: Line<Item> | null = null;
 
   add(item: Item): void {
-    const line: Line<Item> = this.#lines.get(item.holder) ?? { items: new Map(), recent: [] };
-    this.#lines.set(item.holder, line);
+    const line = this.#lines.getOrInsertComputed(item.holder, () => ({
+      items: new Map(),
+      recent: [],
+    }));
     if (line.recent.length > 2 * line.items.size) line.recent = [...line.items.values()];
     const slot = { item };
     line.items.set(item, slot);

@@ -155,14 +155,7 @@ export abstract class RequestQueue<Request extends QueuedRequest<Result>, Result
 
   /** The pending requests of each holder, oldest first. */
   protected groupByHolder(): Map<Holder, Pending<Request>[]> {
-    const groups = new Map<Holder, Pending<Request>[]>();
-    for (const pending of this.#pending) {
-      const holder = this.holderOf(pending.request);
-      const group = groups.get(holder);
-      if (group === undefined) groups.set(holder, [pending]);
-      else group.push(pending);
-    }
-    return groups;
+    return Map.groupBy(this.#pending, ({ request }) => this.holderOf(request));
   }
 
   protected holderOf({ requester }: Request): Holder {

@@ -100,8 +100,7 @@ export class HistoryIndex {
       if (size > sizeMax || start < changes.first || start + size > changes.end) continue;
       // With many spans, reading a small block is cheaper than searching it for each.
       if (spans.length * Math.log2(size) > size) continue;
-      if (!blocks.has(start)) blocks.set(start, this.#sort(start, size, meter));
-      const order = blocks.get(start);
+      const order = blocks.getOrInsertComputed(start, () => this.#sort(start, size, meter));
       if (!order) continue;
       const keyAt = (rank: number): Key => {
         meter.work++;

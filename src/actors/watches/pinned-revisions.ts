@@ -33,13 +33,12 @@ export class PinnedRevisions {
   /** `onLost` is called at most once, if the revision becomes unreadable before its release. */
   pin(revision: Revision, wantsPrevious: boolean, onLost: () => void): PinnedRevision {
     const id = `${revision} ${wantsPrevious}`;
-    const pin: SharedPin = this.#pins.get(id) ?? {
+    const pin = this.#pins.getOrInsertComputed(id, () => ({
       id,
       changes: this.changes.pin(revision, { wantsPrevious }),
       readers: new Set(),
       lastRead: ++this.#readCount,
-    };
-    this.#pins.set(id, pin);
+    }));
     const reader = { onLost };
     pin.readers.add(reader);
     return {

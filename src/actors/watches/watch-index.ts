@@ -21,10 +21,8 @@ export class WatchIndex<Watcher> {
     for (const span of spans) {
       if (span.end === null) addWatcher(this.#byKey, span.key, watcher);
       else if (isPrefix(span)) {
-        const { length } = span.key;
-        const prefixes = this.#byPrefix.get(length) ?? new Map();
+        const prefixes = this.#byPrefix.getOrInsertComputed(span.key.length, () => new Map());
         addWatcher(prefixes, span.key, watcher);
-        this.#byPrefix.set(length, prefixes);
       }
     }
     const ranges = spans.filter((span) => span.end !== null && !isPrefix(span));
@@ -63,9 +61,7 @@ export class WatchIndex<Watcher> {
 }
 
 function addWatcher<Watcher>(watchers: Watchers<Watcher>, key: Key, watcher: Watcher): void {
-  const existing = watchers.get(key);
-  if (existing === undefined) watchers.set(key, new Set([watcher]));
-  else existing.add(watcher);
+  watchers.getOrInsertComputed(key, () => new Set()).add(watcher);
 }
 
 function removeWatcher<Watcher>(watchers: Watchers<Watcher>, key: Key, watcher: Watcher): void {

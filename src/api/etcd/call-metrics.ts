@@ -38,9 +38,7 @@ export class CallMetrics {
   readonly #methods = new Map<MethodPath, MethodCounts>();
 
   of(path: MethodPath): MethodCounts {
-    const counts = this.#methods.get(path) ?? new MethodCounts(labelsOf(path));
-    this.#methods.set(path, counts);
-    return counts;
+    return this.#methods.getOrInsertComputed(path, () => new MethodCounts(labelsOf(path)));
   }
 
   /** Counts a call that is refused before it reaches its handler. Returns `admission`. */

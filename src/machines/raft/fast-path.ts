@@ -49,9 +49,7 @@ export class FastPath {
 
   /** Derives the fast path once per machine. Throws if a mark is on an unsuitable transition. */
   static of(machine: Machine): FastPath {
-    const fastPath = FastPath.#derived.get(machine) ?? new FastPath(machine);
-    FastPath.#derived.set(machine, fastPath);
-    return fastPath;
+    return FastPath.#derived.getOrInsertComputed(machine, () => new FastPath(machine));
   }
 
   private constructor(machine: Machine) {

@@ -9,10 +9,10 @@ interface VersionedNode {
 /** Returns one line per version, or nothing if no node has reported one. */
 export function describeVersions(nodes: readonly VersionedNode[]): string {
   if (!nodes.some(({ version }) => version)) return "";
-  const idsByVersion = new Map<string, readonly number[]>();
+  const idsByVersion = new Map<string, number[]>();
   for (const { id, version } of nodes) {
     const name = escapeControls(version ?? "unknown");
-    idsByVersion.set(name, [...(idsByVersion.get(name) ?? []), id]);
+    idsByVersion.getOrInsert(name, []).push(id);
   }
   const lines = [...idsByVersion].map(
     ([version, ids]) =>

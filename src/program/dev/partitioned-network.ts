@@ -40,7 +40,7 @@ export class PartitionedNetwork {
     let isClosed = false;
     const isHeld = () => this.#isBlocked(address) || this.#held.has(stream);
     const pass = (action: () => void) => {
-      if (isHeld()) this.#held.set(stream, [...(this.#held.get(stream) ?? []), action]);
+      if (isHeld()) this.#held.getOrInsert(stream, []).push(action);
       else action();
     };
     const emit = (event: () => void) => pass(() => isClosed || event());

@@ -6,9 +6,8 @@ export const electionSafety = {
   watch: ({ globalState }, violate) => ({
     onChanged(node, { currentTerm, leadership }) {
       if (leadership === null) return;
-      const known = globalState.leaders.get(currentTerm);
-      if (known === undefined) globalState.leaders.set(currentTerm, node.id);
-      else if (known !== node.id) {
+      const known = globalState.leaders.getOrInsert(currentTerm, node.id);
+      if (known !== node.id) {
         violate(`nodes ${known} and ${node.id} both lead term ${currentTerm}`);
       }
     },

@@ -235,8 +235,6 @@ export class StreamNetwork extends SimulatedNetwork<Port> implements Wire {
 
   #randomOf(from: NodeId, to: NodeId): Seeded {
     const label = `${from}-${to}`;
-    const random = this.#randoms.get(label) ?? this.options.random.fork(label);
-    this.#randoms.set(label, random);
-    return random;
+    return this.#randoms.getOrInsertComputed(label, () => this.options.random.fork(label));
   }
 }

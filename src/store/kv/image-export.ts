@@ -137,8 +137,7 @@ class KeyLosses {
   }
 
   #add(loss: keyof typeof LOSSES, item: ItemFields): void {
-    const found = this.#found.get(loss) ?? { count: 0, examples: [] };
-    this.#found.set(loss, found);
+    const found = this.#found.getOrInsert(loss, { count: 0, examples: [] });
     if (++found.count > EXAMPLES_MAX) return;
     const key = item.key();
     found.examples.push(JSON.stringify((textOfKey(key) ?? key).slice(0, EXAMPLE_LENGTH_MAX)));

@@ -89,9 +89,9 @@ export class WatchStreams {
 const encodedMessages = new WeakMap<WatchMessage, Uint8Array>();
 
 export function encodedMessage(message: WatchMessage, wantsPrevious = false): Uint8Array {
-  const bytes = encodedMessages.get(message) ?? utf8Bytes(formatEvent(message, wantsPrevious));
-  encodedMessages.set(message, bytes);
-  return bytes;
+  return encodedMessages.getOrInsertComputed(message, () =>
+    utf8Bytes(formatEvent(message, wantsPrevious)),
+  );
 }
 
 function formatEvent(message: WatchMessage, wantsPrevious: boolean): string {

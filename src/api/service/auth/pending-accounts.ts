@@ -63,8 +63,7 @@ export class PendingAccounts {
   #candidates(table: AccessTable, token: Credential): readonly Candidate[] {
     const sent = readLogin(token);
     if (sent === null) return [];
-    const passwords = this.#checkers.get(table) ?? this.createChecker();
-    this.#checkers.set(table, passwords);
+    const passwords = this.#checkers.getOrInsertComputed(table, () => this.createChecker());
     return findLogins(sent, table.access.accounts).flatMap((login) => {
       const account = table.named(login.name);
       return account?.authMethod.kind === "password" ? [{ account, login, passwords }] : [];

@@ -25,9 +25,10 @@ const caches = new WeakMap<Environment, Cache>();
  * shared and updated in place, so use it before the next `await`.
  */
 export async function currentLockQueue(caller: Caller, name: Key): Promise<LockQueue> {
-  const cache: Cache = caches.get(caller.environment) ?? { queues: new Map(), loads: new Map() };
-  caches.set(caller.environment, cache);
-  const { loads, queues } = cache;
+  const { loads, queues } = caches.getOrInsertComputed(caller.environment, () => ({
+    queues: new Map(),
+    loads: new Map(),
+  }));
   for (let hasWaited = false; ; hasWaited = true) {
     const cached = await queues.get(name)?.read(caller);
     if (cached) return cached;

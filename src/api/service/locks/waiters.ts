@@ -9,8 +9,8 @@ export const hasWaiters = ({ environment }: Caller, name: Key): boolean =>
 
 /** Returns a function that removes the waiter. */
 export function addWaiter({ environment }: Caller, name: Key): () => void {
-  const counts = countsByNode.get(environment) ?? new Map<Key, number>();
-  countsByNode.set(environment, counts.set(name, (counts.get(name) ?? 0) + 1));
+  const counts = countsByNode.getOrInsertComputed(environment, () => new Map());
+  counts.set(name, (counts.get(name) ?? 0) + 1);
   return () => {
     const remaining = (counts.get(name) ?? 1) - 1;
     if (remaining === 0) counts.delete(name);

@@ -91,7 +91,7 @@ function nodeHolders(nodes: readonly string[]): readonly CertificateSubject[] {
         `${JSON.stringify(text)} is not id=host or name=host, such as a=10.0.0.1`,
       );
     }
-    hosts.set(id, [...(hosts.get(id) ?? []), host]);
+    hosts.getOrInsert(id, []).push(host);
   }
   return [...hosts].map(([id, own]) => {
     const name = `node-${id}`;

@@ -103,9 +103,8 @@ function findJobs(
     const valueIndex = indexOf(valueKey);
     isOfJob[valueIndex] = 1;
     for (const { index } of [item, ...leftovers]) isOfJob[index] = 1;
-    const jobs = queues.get(queue) ?? [];
+    const jobs = queues.getOrInsert(queue, []);
     jobs.push({ valueKey, valueIndex, stateKey, stateIndex: item.index, released });
-    queues.set(queue, jobs);
   }
   return { queues, isOfJob };
 }
