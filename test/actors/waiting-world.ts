@@ -34,11 +34,13 @@ export function waitingWorld(limits: Partial<NodeLimits> = {}) {
     sentRequests,
     route: null as "here" | NodeId | null,
     isLinkOpen: true,
+    hasInbound: false,
     requests: new PeerRequests(startId(1), {
       clock,
       deadlines,
       limits: defaultLimits,
       transport: {
+        links: () => [{ peer: LEADER, hasInbound: world.hasInbound }],
         send(to, message) {
           const decoded = decodePeerMessage(message);
           if (!world.isLinkOpen || decoded.kind !== "request") return false;

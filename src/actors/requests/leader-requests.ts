@@ -21,11 +21,6 @@ export abstract class LeaderRequests<
     return false;
   }
 
-  /** Whether the leader closes the link from this node when the request succeeds. */
-  protected closesOutboundLink(_request: Request): boolean {
-    return false;
-  }
-
   protected forward(leader: NodeId): void {
     const { clock, requests } = this.parts;
     const stages = sentAt(clock.nowMs(), { isForwarded: true });
@@ -33,8 +28,7 @@ export abstract class LeaderRequests<
       const timeoutMs = Math.max(1, pending.dueMs - stages.sentMs);
       const end = (response: PeerResponse | null) => this.#onResponse(pending, response);
       const request = this.toPeer(pending.request, leader);
-      const closesOutboundLink = this.closesOutboundLink(pending.request);
-      if (!requests.send(leader, request, { timeoutMs, end, closesOutboundLink })) break;
+      if (!requests.send(leader, request, { timeoutMs, end })) break;
       pending.stages = stages;
       this.waiting.delete(pending);
     }

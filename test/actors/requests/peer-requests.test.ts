@@ -11,6 +11,7 @@ import { SimulatedProcess } from "../../../src/simulation/runtime/simulated-proc
 import { VirtualClock } from "../../../src/simulation/runtime/virtual-clock";
 
 const LEADER = nodeId(2);
+const TIMEOUT_MS = 1000;
 
 /** The peer requests of one process, with their ids and results. */
 function createRequests(life: number) {
@@ -18,7 +19,9 @@ function createRequests(life: number) {
   const clock = virtual.clockOf(new SimulatedProcess(() => {}), () => 0);
   const ids: number[] = [];
   const ends: (PeerResponse | null)[] = [];
-  const transport: Pick<Transport, "send"> = {
+  const link = { peer: LEADER, hasInbound: true };
+  const transport: Pick<Transport, "links" | "send"> = {
+    links: () => [link],
     send: (_, message) => {
       const decoded = decodePeerMessage(message);
       if (decoded.kind === "request") ids.push(decoded.id);
@@ -33,13 +36,21 @@ function createRequests(life: number) {
     limits: defaultLimits,
   });
   const sendRequest = () =>
-    requests.send(LEADER, { type: "readIndex" }, { timeoutMs: 100, end: (end) => ends.push(end) });
+    requests.send(
+      LEADER,
+      { type: "readIndex" },
+      { timeoutMs: TIMEOUT_MS, end: (end) => ends.push(end) },
+    );
   return {
     requests,
     sendRequest,
+    link,
     ids,
     ends,
-    pass: (ms: number) => virtual.step(virtual.nowMs + ms),
+    pass(ms: number) {
+      const untilMs = virtual.nowMs + ms;
+      while (virtual.step(untilMs));
+    },
   };
 }
 
@@ -69,13 +80,42 @@ describe("requests to peers", () => {
     expect(ends).toEqual([]);
   });
 
-  test("a closed link or a timeout fails the request", () => {
-    const { sendRequest, ends, pass, requests } = createRequests(1);
+  test("a request fails at its timeout", () => {
+    const { sendRequest, ends, pass } = createRequests(1);
+    sendRequest();
+    pass(TIMEOUT_MS - 1);
+    expect(ends).toEqual([]);
+    pass(TIMEOUT_MS);
+    expect(ends).toEqual([null]);
+  });
+
+  test("a closed outbound link fails the earlier requests that get no late response", () => {
+    const { sendRequest, ends, ids, pass, requests } = createRequests(1);
+    sendRequest();
     sendRequest();
     requests.onPeerLost(LEADER);
     sendRequest();
-    pass(200);
-    expect(ends).toEqual([null, null]);
+    requests.onResponse(LEADER, ids[0], answer);
+    expect(ends).toEqual([answer]);
+    pass(defaultLimits.lateAnswerMs);
+    expect(ends).toEqual([answer, null]);
+    requests.onResponse(LEADER, ids[2], answer);
+    expect(ends).toEqual([answer, null, answer]);
+  });
+
+  test("a peer's exit fails requests at once, whichever link closes first", () => {
+    const outboundFirst = createRequests(1);
+    outboundFirst.sendRequest();
+    outboundFirst.requests.onPeerLost(LEADER);
+    outboundFirst.requests.onInboundClosed(LEADER);
+    expect(outboundFirst.ends).toEqual([null]);
+
+    const inboundFirst = createRequests(1);
+    inboundFirst.link.hasInbound = false;
+    inboundFirst.requests.onInboundClosed(LEADER);
+    inboundFirst.sendRequest();
+    inboundFirst.requests.onPeerLost(LEADER);
+    expect(inboundFirst.ends).toEqual([null]);
   });
 
   test("stopping fails all pending requests and sends no more", () => {

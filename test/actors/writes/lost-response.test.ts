@@ -31,6 +31,17 @@ test("a write fails with an unknown outcome as soon as the link for its response
   expect(end instanceof RequestError && end.code).toBe("outcome_unknown");
 });
 
+test("a forwarded write gets its result although the link that carried it closes", () => {
+  const sim = simulate({ seed: "overtaken", nodes: 3, streams: true });
+  const leader = sim.leader();
+  sim.run(200);
+  const [follower] = sim.others(leader);
+  const written = sim.set("key", "text", { on: follower });
+  sim.until(() => inspect(leader).proposals.appendedCount === 1);
+  sim.cluster.act(() => sim.cluster.network.reset(follower.id, leader.id));
+  expect(written.wait()).toMatchObject({ kind: "set" });
+});
+
 /** Forwards a write to a leader that is partitioned before it can respond. */
 function forwardedInVain(options: { readonly idempotencyKey?: string } = {}) {
   const sim = simulate({ seed: "deposed", nodes: 3, streams: true });
