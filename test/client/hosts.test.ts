@@ -51,18 +51,20 @@ describe("caches", () => {
   test("a call stops the prerendering of its own page in Next.js, and of no other", async () => {
     const network = new FakeNetwork();
     const dynamicUsage = Object.assign(new Error("dynamic"), { digest: "DYNAMIC_SERVER_USAGE" });
-    let store = { isStaticGeneration: false };
+    let store = { isPrerendering: false };
     const fetch = async (url, init) => {
       if (init.next?.internal) return network.surroundings.fetch(url, init);
-      if (store.isStaticGeneration && init.cache === "no-store") throw dynamicUsage;
+      if (store.isPrerendering && init.cache === "no-store") throw dynamicUsage;
       return Response.json("from the cache");
     };
     const __nextGetStaticStore = () => ({ getStore: () => store });
-    globalThis.fetch = Object.assign(fetch, { __nextPatched: true, __nextGetStaticStore });
+    globalThis.fetch = Object.assign(fetch, { __nextGetStaticStore });
+    globalThis[Symbol.for("next-patch")] = true;
+    using _ = { [Symbol.dispose]: () => delete globalThis[Symbol.for("next-patch")] };
     const client = onGlobalFetch(network);
     await client.set("a", 1);
     const dynamic = client.get("a");
-    store = { isStaticGeneration: true };
+    store = { isPrerendering: true };
     expect(await client.get("a").catch((error) => error)).toBe(dynamicUsage);
     expect((await dynamic)?.value).toBe(1);
     expect(network.requests).toHaveLength(2);
@@ -144,11 +146,8 @@ describe("a runtime with other globals", () => {
   test.each([
     ["stubs of Node's functions", stubs, false],
     ["Next.js's edge runtime", { ...stubs, EdgeRuntime: "edge-runtime" }, true],
-    [
-      "workerd without the cache option",
-      { ...hiddenByJsdom, Request: class {}, navigator: { userAgent: "Cloudflare-Workers" } },
-      true,
-    ],
+    ["workerd", { ...hiddenByJsdom, navigator: { userAgent: "Cloudflare-Workers" } }, true],
+    ["a polyfill of fetch without the cache option", { ...stubs, Request: class {} }, false],
     [
       "jsdom",
       { location: { origin: "http://localhost" }, process: { getBuiltinModule: () => outerRealm } },

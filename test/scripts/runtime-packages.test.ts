@@ -32,6 +32,24 @@ test.each([
 });
 
 test.each([
+  { version: "0.8.1", exitCode: 1 },
+  { version: "1.4.5", exitCode: 1 },
+  { version: devDependencies.bun, exitCode: 0 },
+  { version: "1.10.0", exitCode: 0 },
+  { version: "2.0.0", exitCode: 0 },
+])("exits with $exitCode if the PATH has Bun $version", async ({ exitCode, version }) => {
+  const folder = mkdtempSync(join(tmpdir(), "balsa-runtime-"));
+  using _ = { [Symbol.dispose]: () => rmSync(folder, { recursive: true }) };
+  writeFileSync(join(folder, "bun"), `#!/bin/sh\necho ${version}\n`, { mode: 0o755 });
+  const env = { source: join(folder, "src"), PATH: `${folder}:${process.env.PATH}` };
+  const run = await runProgram(["sh", "-c", readPage("src/exec-bun.sh")], { env });
+  expect([run.exitCode, run.stderr.includes("Run bun upgrade")]).toEqual([
+    exitCode,
+    exitCode === 1,
+  ]);
+});
+
+test.each([
   { shell: "arm64", installed: ["x64"], chosen: "x64" },
   { shell: "x86_64", installed: ["aarch64"], chosen: "aarch64" },
   { shell: "arm64", installed: ["x64", "aarch64"], chosen: "aarch64" },

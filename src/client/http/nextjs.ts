@@ -7,20 +7,18 @@
  */
 import { isObject } from "../model/checks";
 
-/** What Next adds to its `fetch`. The store has `isStaticGeneration` up to Next 15. */
+/** What Next adds to its `fetch`. */
 interface NextFetch {
-  readonly __nextPatched?: boolean;
-  __nextGetStaticStore?(): { getStore(): { readonly isStaticGeneration?: boolean } | undefined };
+  __nextGetStaticStore?(): { getStore(): object | undefined };
 }
 
-/** From Next 15, this identifies it even if another library has wrapped its `fetch`. */
+/** This identifies Next even if another library has wrapped its `fetch`. */
 const NEXT_PATCH = Symbol.for("next-patch");
 
 const globals = globalThis as { readonly fetch?: NextFetch; readonly [NEXT_PATCH]?: boolean };
 
 /** Whether Next has replaced `fetch`. It may do so after the client was loaded. */
-export const isNext = (): boolean =>
-  globals.fetch?.__nextPatched === true || globals[NEXT_PATCH] === true;
+export const isNext = (): boolean => globals[NEXT_PATCH] === true;
 
 /** `no-store` is not enough: `fetchCache` and the cache of `next dev` override it. */
 export const BYPASS_NEXT = { next: { internal: true } } as const;
@@ -29,9 +27,7 @@ export const BYPASS_NEXT = { next: { internal: true } } as const;
 export function mayBePrerendering(): boolean {
   if (!isNext()) return false;
   const storage = globals.fetch?.__nextGetStaticStore?.();
-  if (storage === undefined) return true;
-  const store = storage.getStore();
-  return store !== undefined && store.isStaticGeneration !== false;
+  return storage === undefined || storage.getStore() !== undefined;
 }
 
 /**

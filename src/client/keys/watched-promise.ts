@@ -3,7 +3,6 @@
  * subclass because `await` does not call the `then` of a plain promise.
  */
 export class WatchedPromise<Value> extends Promise<Value> {
-  // Next.js 14 compiles a static field into an assignment, which the inherited getter rejects.
   static override get [Symbol.species](): PromiseConstructor {
     return Promise;
   }

@@ -27,21 +27,16 @@ function testHost(
   test(name, () => withApplication({ source, packages: [packedClient, ...packages] }, scenario));
 }
 
-for (const [next, react] of [
-  ["14.2.35", "18.3.1"],
-  ["16.5.3", "19.3.1"],
-]) {
-  const packages = [`next@${next}`, `react@${react}`, `react-dom@${react}`];
-  testHost(`Next.js ${next}: pages, routes and middleware`, "next", packages, async (app) => {
-    expect(await app.run("next", "build")).not.toContain("Node.js API is used");
-    await app.serve("next", "start", "--hostname", "127.0.0.1");
-    for (const path of ["/", "/route", "/edge", "/middleware"]) await app.checkRoute(path);
-    for (const value of ["first", "second"]) {
-      await app.client.set("fixed", value);
-      expect(await app.request("/fixed")).toBe(value);
-    }
-  });
-}
+const NEXT = ["next@16.5.3", "react@19.3.1", "react-dom@19.3.1"];
+testHost("Next.js: pages, routes and middleware", "next", NEXT, async (app) => {
+  expect(await app.run("next", "build")).not.toContain("Node.js API is used");
+  await app.serve("next", "start", "--hostname", "127.0.0.1");
+  for (const path of ["/", "/route", "/edge", "/middleware"]) await app.checkRoute(path);
+  for (const value of ["first", "second"]) {
+    await app.client.set("fixed", value);
+    expect(await app.request("/fixed")).toBe(value);
+  }
+});
 
 testHost("Nitro: a route and a storage mount", "nitro", ["nitropack@2.14.0"], async (app) => {
   await app.run("nitro", "build");
