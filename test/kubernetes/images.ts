@@ -2,6 +2,7 @@
 import { cpSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { $ } from "bun";
+import { LEVEL_MIN } from "../../src/model/levels";
 import { projectRoot } from "../architecture/source";
 import { checkOutVersion } from "../cluster/harness/earlier-version";
 import { EXECUTABLE, kindOf } from "../cluster/harness/executable";
@@ -12,7 +13,7 @@ export const PAUSE_IMAGE = "localhost/pause:1";
 export const ARCHIVES = ["balsa.tar", "released.tar", "pause.tar"] as const;
 /** The last release, its highest level, and where its chart is copied to. */
 export const RELEASE = PREVIOUS_RELEASE;
-export const RELEASED_LEVEL = 6;
+export const RELEASED_LEVEL = LEVEL_MIN;
 export const RELEASED_CHART = "released-chart";
 
 const PAUSE_CONTAINERFILE = `FROM scratch

@@ -6,7 +6,7 @@ import { createClient } from "../../../src/client";
 import { PREVIOUS_RELEASE } from "../../released/releases";
 import { type Cluster, withCluster } from "../harness/cluster";
 import { balsa } from "../harness/command";
-import { checkOutVersion, hasVersion } from "../harness/earlier-version";
+import { checkOutVersion, hasVersion, KEEP_LEVEL, upgradeNodes } from "../harness/earlier-version";
 
 const TTL_MS = 3_600_000;
 
@@ -55,8 +55,12 @@ async function readState(cluster: Cluster, lease: string) {
 
 test.skipIf(!hasVersion(PREVIOUS_RELEASE))(
   `${PREVIOUS_RELEASE} restores a backup without history`,
-  () =>
-    withCluster({ size: 1 }, async (cluster) => {
+  async () => {
+    const version = checkOutVersion(PREVIOUS_RELEASE);
+    using _ = { [Symbol.dispose]: () => rmSync(version, { recursive: true }) };
+    // A new cluster would start at the highest level, whose backups that release cannot read.
+    await withCluster({ size: 1, version, flags: KEEP_LEVEL }, async (cluster) => {
+      await upgradeNodes(cluster);
       const lease = await fill(cluster);
       const expected = await readState(cluster, lease);
       expect(expected.items.map(({ hasTtl }) => hasTtl)).toEqual([false, false, true]);
@@ -67,10 +71,9 @@ test.skipIf(!hasVersion(PREVIOUS_RELEASE))(
       expect(text).toContain("k/overwritten");
       expect(text).not.toContain("obsolete");
 
-      const version = checkOutVersion(PREVIOUS_RELEASE);
-      using _ = { [Symbol.dispose]: () => rmSync(version, { recursive: true }) };
       await withCluster({ size: 1, version, flags: ["--restore", file] }, async (restored) => {
         expect(await readState(restored, lease)).toEqual(expected);
       });
-    }),
+    });
+  },
 );

@@ -55,7 +55,7 @@ async function surviveKills(cluster: Cluster): Promise<void> {
   const running = { state: "active", pid: victim.pid, progress: { attempt: 1 } };
   expect(await queue.get("hanging")).toMatchObject(running);
 
-  expect(await queue.pause()).toEqual({ ignoredBy: 0 });
+  await queue.pause();
   const ids = await addBacklog(queue, "ready");
   await victim.kill();
   await (await cluster.leader()).kill();
@@ -78,23 +78,22 @@ async function surviveKills(cluster: Cluster): Promise<void> {
   expect(workers.violations(["hanging", ...ids])).toEqual([]);
 }
 
-/** Only the worker of the release ignores a pause, and only the current one keeps results. */
+/** Workers of both releases obey a pause and priorities, and keep their results. */
 async function shareWithRelease(cluster: Cluster): Promise<void> {
   await cluster.caughtUp();
-  await using workers = new QueueWorkers(cluster, OPTIONS);
+  await using workers = new QueueWorkers(cluster, { ...OPTIONS, ...KEEPING });
   const queue = queueOf(workers);
-  expect(await queue.pause()).toEqual({ ignoredBy: 0 });
+  await queue.pause();
   const ready = await addBacklog(queue, "ready");
-  const [old, current] = await Promise.all([
-    workers.start(version),
-    workers.start(undefined, KEEPING),
-  ]);
-  expect(await queue.pause()).toEqual({ ignoredBy: 1 });
+  const old = await workers.start(version);
+  await until(async () => (await queue.status()).workers[0]?.pid, POLLING);
+  expect(await queue.counts()).toMatchObject({ ready: ready.length, active: 0 });
+  expect(old.hasReported("run")).toBe(false);
+  await queue.resume();
   await drained(queue);
   expect(started(old, ready)).toEqual(ready);
-  expect(current.hasReported("run")).toBe(false);
 
-  await queue.resume();
+  const current = await workers.start();
   const delayMs = 2_000;
   const dueAtMs = Date.now() + delayMs;
   const delayed = await addBacklog(queue, "delayed", delayMs);
@@ -108,10 +107,8 @@ async function shareWithRelease(cluster: Cluster): Promise<void> {
   expect(lines.filter(isEarly)).toEqual([]);
   expect(current.hasReported("run")).toBe(true);
   for (const [id, runs] of workers.runs()) {
-    const { token, worker } = runs[runs.length - 1];
-    const end = await queue.result(id);
-    if (worker === old) expect(end).toBeNull();
-    else expect(end).toMatchObject({ state: "completed", result: { token } });
+    const { token } = runs[runs.length - 1];
+    expect(await queue.result(id)).toMatchObject({ state: "completed", result: { token } });
   }
 }
 

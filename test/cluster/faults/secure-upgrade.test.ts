@@ -12,7 +12,7 @@ import { credentialsOf } from "../../support/certificates";
 import { EVENT_MS_MAX } from "../../support/timeouts";
 import { until } from "../../support/until";
 import { pause } from "../harness/deadline";
-import { checkOutVersion, hasVersion } from "../harness/earlier-version";
+import { checkOutVersion, hasVersion, KEEP_LEVEL } from "../harness/earlier-version";
 import { freePort } from "../harness/ports";
 import { createSecureCluster } from "../harness/secure-cluster";
 import { grpcClient, httpClient } from "./leaks/connections";
@@ -26,7 +26,7 @@ const PRIORITIES = [5, 9, 0, 3];
 function createCluster(version, etcdPorts) {
   return createSecureCluster({
     version,
-    flags: () => ["--snapshot-entries", "300", "--election-timeout", "1500ms"],
+    flags: () => ["--snapshot-entries", "300", "--election-timeout", "1500ms", ...KEEP_LEVEL],
     flagsOf: (id) => ["--etcd", `127.0.0.1:${etcdPorts[id - 1]}`],
   });
 }
@@ -216,7 +216,7 @@ async function openQueue(client, name) {
   return {
     /** Jobs wait during `scenario`, and then run in the order of their priorities. */
     async whilePaused(scenario) {
-      expect(await queue.pause()).toEqual({ ignoredBy: 0 });
+      await queue.pause();
       const idOf = (priority) => `${completed.length}-${priority}`;
       await queue.addMany(
         PRIORITIES.map((priority) => ({ id: idOf(priority), value: 0, priority })),

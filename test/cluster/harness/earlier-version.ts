@@ -13,6 +13,7 @@ import { homedir, tmpdir } from "node:os";
 import { join } from "node:path";
 import { projectRoot } from "../../architecture/source";
 import { requires } from "../../support/requirements";
+import type { Cluster } from "./cluster";
 
 /** It is outside the project, so that no import of a release can resolve to a current package. */
 const CACHE = join(process.env.XDG_CACHE_HOME || join(homedir(), ".cache"), "balsa-tests");
@@ -74,4 +75,16 @@ export function checkOutVersion(commit: string): string {
   }
   symlinkSync(installPackages(folder), join(folder, "node_modules"));
   return folder;
+}
+
+/** Keeps an upgraded cluster at the level of the previous release, so that it can be rolled back. */
+export const KEEP_LEVEL: readonly string[] = ["--upgrade", "manual"];
+
+/** Restarts the nodes one at a time with the current version. */
+export async function upgradeNodes(cluster: Cluster): Promise<void> {
+  for (const node of cluster.nodes) {
+    const code = await node.stop();
+    if (code !== 0) throw new Error(`node ${node.id} exited with ${code}`);
+    await cluster.catchesUp(cluster.restarted(node, { version: undefined }));
+  }
 }

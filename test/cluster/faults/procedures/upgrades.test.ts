@@ -1,14 +1,34 @@
 /** Rolls clusters of the last release to this one and back, on addresses that others can reach. */
-import { describe, expect } from "bun:test";
-import { writeFileSync } from "node:fs";
+import { describe } from "bun:test";
+import { rmSync, writeFileSync } from "node:fs";
 import { PREVIOUS_RELEASE } from "../../../released/releases";
 import { readPage } from "../../../support/markdown";
-import { hasVersion } from "../../harness/earlier-version";
+import { checkOutVersion, hasVersion, KEEP_LEVEL } from "../../harness/earlier-version";
 import { Application } from "./application";
 import { createHosts } from "./hosts";
-import { apiOf, ENDPOINTS, procedure, ready, secure } from "./named-cluster";
-import { type Operator, section } from "./operator";
-import { checkOut, serve } from "./previous-release";
+import {
+  apiOf,
+  commandOf,
+  ENDPOINTS,
+  INSECURE,
+  procedure,
+  ready,
+  SERVE,
+  secure,
+} from "./named-cluster";
+import type { Operator } from "./operator";
+
+const MANUAL = KEEP_LEVEL.join(" ");
+
+function checkOut() {
+  const folder = checkOutVersion(PREVIOUS_RELEASE);
+  const remove = () => rmSync(folder, { recursive: true });
+  return { program: `${folder}/src/balsa.sh`, [Symbol.dispose]: remove };
+}
+
+/** The command of the node `name` with a `balsa` program. */
+const serve = (name: string, program: string) =>
+  `${commandOf(name, SERVE).replace("balsa", program)} --api ${apiOf(name)} ${MANUAL}`;
 
 /** Starts the node `name` with a `balsa` program. */
 type Start = (name: string, program: string) => void;
@@ -36,34 +56,16 @@ describe.skipIf(!hasVersion(PREVIOUS_RELEASE))("from the last release and back",
     using released = checkOut();
     await secure(operator);
     const start: Start = (name, program) =>
-      operator.start(
-        name,
-        `${serve(name, program)} \
-          --tls-cert certs/node-${name}.crt --tls-key certs/node-${name}.key \
-          --peer-tls-ca certs/ca.crt --admin-password-file certs/admin-password`,
-      );
+      operator.start(name, `${serve(name, program)} --certs certs/nodes/${name}`);
     await using application = await found(operator, start, released.program);
     await rollThereAndBack(operator, application, start, released.program);
-
-    // A rollback with the new flag must not start an open node.
-    operator.start("d", `${released.program} serve --certs certs/nodes/a`);
-    expect(await operator.exited("d")).toBe(2);
   });
 
-  procedure("an open cluster stops at its first node, and needs one setting", async (operator) => {
+  procedure("an open cluster needs no step", async (operator) => {
     using released = checkOut();
-    let setting = "";
     const start: Start = (name, program) =>
-      operator.start(name, serve(name, program), setting && `export ${setting}`);
+      operator.start(name, `${serve(name, program)} ${INSECURE}`);
     await using application = await found(operator, start, released.program);
-    await operator.stop("a", "SIGTERM");
-    start("a", "balsa");
-    expect(await operator.exited("a")).toBe(2);
-    await application.progress();
-
-    setting = section("upgrades.md#From 0.13.0").command("BALSA_INSECURE=");
-    const lastLine = operator.log("a").trim().split("\n").at(-1);
-    for (const way of ["--certs", setting.split("=")[1]]) expect(lastLine).toContain(way);
     await rollThereAndBack(operator, application, start, released.program);
   });
 
@@ -79,7 +81,7 @@ describe.skipIf(!hasVersion(PREVIOUS_RELEASE))("from the last release and back",
       const { environment, hostname } = services[name];
       const variables = Object.entries(environment).map((pair) => pair.join("="));
       const container = `mount --bind hosts /etc/hosts; hostname ${hostname}
-        exec ${program} serve`;
+        exec ${program} serve ${MANUAL}`;
       const command = `${hosts[addressOf(name)]} unshare --mount --uts sh -ec '${container}'`;
       operator.start(name, command, `export ${image} ${variables.join(" ")}`);
     };
