@@ -206,7 +206,7 @@ describe.each([
   test("the rounds of a leader, and the IDs of requests between nodes", () => {
     const position = { term: term(boundary), prevLogIndex: logIndex(boundary) };
     const message = {
-      ...({ type: "AppendEntries", prevLogTerm: term(start), entries: [] } as const),
+      ...({ type: "AppendEntries", prevLogTerm: term(start), entries: [], timeMs: 0 } as const),
       ...{ ...position, leaderCommit: logIndex(start), round: boundary + 1, confirmedAgeMs: null },
     };
     const id = START_ID_LIMIT + boundary;

@@ -15,7 +15,7 @@ export const EMPTY_NODES_WARNING =
 /** Qualifies advice to recover or restore, because a recovered node may be unreachable. */
 export const UNLESS_RECOVERED = "unless the cluster was already recovered or restored elsewhere";
 
-/** Released nodes reject a refusal with a new code or field, so the ID is read from its text. */
+/** Nodes of 0.14.0 reject a refusal with a further field, so the ID is read from its text. */
 export function readExclusion(
   own: ClusterId,
   address: Address,

@@ -51,7 +51,7 @@ function heldCluster() {
 test("a follower of a held leader serves only reads, until the upgrade is finished", async () => {
   const { sim } = heldCluster();
   const { status } = handleOf(sim.node(2));
-  const detail = "the cluster is still at level 0; if this lasts, run balsa upgrade finish";
+  const detail = "the cluster is still at level 0";
   const refusal = { code: "not_enabled", facts: { detail, outcome: "not_applied" } };
   expect(await requestFromAll(sim)).toMatchObject([refusal, refusal, refusal]);
   expect(status.notReadyReason()).toBe(detail);

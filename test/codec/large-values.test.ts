@@ -28,7 +28,7 @@ function receiveRecords(sizes, chunkBytes) {
     const command = new Uint8Array(size).fill(size % 251);
     const entries = [encodeEntry({ kind: "command", command }, { index: 1, term: 1, timeMs: 0 })];
     const numbers = { term: 1, prevLogIndex: 0, prevLogTerm: 0, leaderCommit: 0, round: 1 };
-    const message = { type: "AppendEntries", ...numbers, confirmedAgeMs: null, entries };
+    const message = { type: "AppendEntries", ...numbers, confirmedAgeMs: null, timeMs: 0, entries };
     writer.append("message", encodePeerMessage({ kind: "raft", hasFreeSpace: true, message }));
   }
   const reader = new FrameReader();

@@ -64,7 +64,8 @@ describe("malformed peer messages", () => {
       message: appendEntries(entries(11, 2)),
     });
     const damaged = Uint8Array.from(bytes);
-    damaged[bytes.length - 5] = (damaged[bytes.length - 5] ?? 0) ^ 1;
+    // Only the leader's time follows the records.
+    damaged[bytes.length - 20] ^= 1;
     expect(() => decodePeerMessage(damaged)).toThrow(MalformedError);
   });
 });

@@ -29,6 +29,7 @@ export const appendEntries = (carried: readonly LogEntry[]): AppendEntries => ({
   round: 77,
   confirmedAgeMs: 12,
   entries: carried,
+  timeMs: 1_700_000_000_000,
 });
 
 const raftMessages: readonly RaftMessage[] = [
@@ -51,7 +52,7 @@ const raftMessages: readonly RaftMessage[] = [
   { type: "RequestVoteReply", term: term(0), granted: false },
   appendEntries([]),
   { ...appendEntries(entries(11, 3)), confirmedAgeMs: null },
-  { ...appendEntries([]), timeMs: 1_700_000_000_000 },
+  { ...appendEntries([]), stalledMs: 3_000 },
   {
     type: "AppendEntriesReply",
     term: term(4),

@@ -3,8 +3,8 @@ import type { SimulatedNode } from "../../src/simulation/node/node";
 import { inspect } from "./inspect";
 
 /**
- * Makes nodes act like those of 0.13.0 during a manual upgrade: they never raise the level, and
- * they are ready and accept requests below `LEVEL_MIN`.
+ * Keeps a cluster at its level: the nodes never raise it, and they are ready and accept requests
+ * even below `LEVEL_MIN`.
  */
 export function holdLevel(
   cluster: SimulatedCluster,

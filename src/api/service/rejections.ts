@@ -91,7 +91,7 @@ function errorForReason(reason: TxnRefusal): RequestError {
         retryable: true,
       });
     case "noSpaceAlarm":
-      // Clients match "NOSPACE alarm" as long as they support 0.13.0, which sends no `alarm`.
+      // The client of 0.14.0 matches "NOSPACE alarm".
       return refused("out_of_space", `an operator has raised the NOSPACE alarm; ${DISARM}`, {
         alarm: "NOSPACE",
       });

@@ -6,16 +6,12 @@ import { NODE_FOLDER } from "../../base/node-folder";
 import { readWaivers } from "./exposure-config";
 import { badFlag, type Flag, flag } from "./flags";
 
-/** It has no variable: after a rollback, 0.13.0 would ignore one, and start without TLS. */
-export const CERTS_FLAG: Flag = {
-  ...flag(
-    "certs",
-    "none",
-    "this node's folder from balsa certs; turns TLS and authentication on",
-    "Its files are the defaults of the other TLS flags and of `--admin-password-file`.",
-  ),
-  environment: "",
-};
+export const CERTS_FLAG: Flag = flag(
+  "certs",
+  "none",
+  "this node's folder from balsa certs; turns TLS and authentication on",
+  "Its files are the defaults of the other TLS flags and of `--admin-password-file`.",
+);
 
 /** Adds the flags that `--certs` stands for, unless they are set. Throws `bad_flag`. */
 export function addCertsFolder(given: Map<string, string>): void {

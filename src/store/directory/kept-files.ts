@@ -22,7 +22,7 @@ type Reason = (typeof REASONS)[number];
 export const keptSet = (reason: Reason, number: number): KeptSet =>
   `${KEPT_PREFIX}${reason}-${number}-`;
 
-/** The suffix protects the file after a rollback: a rejoin of 0.13.0 takes over all `*.balsa`. */
+/** The suffix is part of the stored format: earlier releases have left files with it. */
 export const keptName = (set: KeptSet, name: string): string => `${set}${name}.kept`;
 
 export interface DiscardOptions extends RemoveOptions {

@@ -83,7 +83,6 @@ test("a hello carries the node's identity and current log position", () => {
     sharedFlags: [],
     wallMs: 0,
     leaderPriority: 50,
-    readsLastBackup: true,
   });
   node.receive(2, appendEntries({ term: 4, prev: [2, 3], entries: [entryAt([3, 4])] }));
   expect<object>(gate.hello()).toMatchObject({ lastLogIndex: 3, lastLogTerm: 4 });
@@ -172,19 +171,19 @@ describe("disk validation", () => {
 });
 
 test.each([
-  ["0.12.0+4f4e4f4", LEVEL_MIN, "0.12.0+4f4e4f4"],
+  ["0.13.0+7115b8d", LEVEL_MIN, "0.13.0+7115b8d"],
   ["0.9.0", LEVEL_MIN, "0.9.0"],
   [null, LEVEL_MIN - 1, "an early release"],
 ])("a node of version %p and level %d is refused with the way out", (version, levelMax, named) => {
   expect(gateWith(votersUpTo(3)).gate.validateHello(greeting({ levelMax, version }))).toEqual({
     code: "protocol_version",
     detail:
-      `node 2 runs ${named}, which is too old for node 1: upgrade it to 0.13.0 first, or stop ` +
+      `node 2 runs ${named}, which is too old for node 1: upgrade it to 0.14.0 first, or stop ` +
       "all nodes of its release and start them with the new one",
   });
 });
 
-test.each(["0.13.0+7115b8d", "0.100.0", "1.0.0", null])("version %p is accepted", (version) => {
+test.each(["0.14.0+b00c708", "0.100.0", "1.0.0", null])("version %p is accepted", (version) => {
   expect(gateWith(votersUpTo(3)).gate.validateHello(greeting({ version }))).toBeNull();
 });
 

@@ -26,6 +26,7 @@ test("a deposed leader is ignored, but stops no node whose term is behind its sn
     prevLogTerm: term,
     entries: [],
     confirmedAgeMs: 1,
+    timeMs: 0,
   };
 
   expect(check.screenMessage(sender, { ...heartbeat, term })).toBe("ignored");

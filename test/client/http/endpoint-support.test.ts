@@ -7,7 +7,7 @@ import { formatAnnouncement, parseAnnouncement } from "../../../src/model/announ
 import { LEVEL_MAX } from "../../../src/model/levels";
 import { testApi } from "../../api/rest/test-api";
 import { shareAllStreams } from "../../support/client-tuning";
-import { atLevel5, type Intercept, refusal, startStage, unannounced } from "../queue/queue-stage";
+import { type Intercept, refusal, startStage, unannounced } from "../queue/queue-stage";
 
 const header = (level: number, txnOperationsMax = 128) =>
   formatAnnouncement(level, { txnOperationsMax, requestBytesMax: 4096 });
@@ -24,8 +24,7 @@ describe("the announcement", () => {
     for (const path of ["/v1/kv/absent", "/livez", "/unknown"]) {
       const announced = (await send("GET", path)).headers.get("x-balsa-supports");
       expect(announced).toBe(
-        `level=${LEVEL_MAX}, max-txn-ops=7, max-request-bytes=4096, ` +
-          "batch-omit=1, batch-stream=1, batch-decline=1",
+        `level=${LEVEL_MAX}, max-txn-ops=7, max-request-bytes=4096, batch-omit=1`,
       );
     }
   });
@@ -39,18 +38,6 @@ describe("the announcement", () => {
 });
 
 describe("a feature", () => {
-  test("that needs level 6 follows the announcement, and otherwise a refusal", () => {
-    const { support } = setUp();
-    const atOldLevel = () =>
-      [header(5), header(6), null].map((text) => {
-        support.recordHeader(text);
-        return support.isAtOldLevel;
-      });
-    expect(atOldLevel()).toEqual([true, false, false]);
-    support.hasRefusedLevel = true;
-    expect(atOldLevel()).toEqual([true, false, true]);
-  });
-
   test("is kept if the health check is slower than the timeout", async () => {
     const { batches } = setUp().support;
     for (let round = 0; round < 3; round++) {
@@ -103,19 +90,6 @@ test.each([true, false])("low limits cost refusals only unannounced (header: %p)
   const sent = (text: string) => requests.some((body) => body.includes(text));
   expect(refusals > 0).toBe(!hasHeader);
   expect(sent('"lookup"')).toBe(true);
-});
-
-test.each([true, false])("a worker runs all jobs at level 5 (header: %p)", (hasHeader) => {
-  using stage = startStage();
-  const intercept: Intercept = (body, send, url) =>
-    hasHeader ? atLevel5(body, send, url) : unannounced(body, () => atLevel5(body, send, url), url);
-  const done: number[] = [];
-  stage.add(20);
-  const { queue } = stage.spawn({ intercept, onEvent: () => {} });
-  stage.settle(queue.work(({ value }) => void done.push(value), { concurrency: 4 }));
-  stage.until(() => done.length === 20);
-  expect(new Set(done).size).toBe(20);
-  expect(stage.requests.some((body) => body.includes('"move"'))).toBe(!hasHeader);
 });
 
 test("calls succeed behind a proxy that refuses some batches", () => {

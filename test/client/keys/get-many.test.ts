@@ -32,7 +32,7 @@ async function start() {
   return { bodies, client, linesSent, network, serve };
 }
 
-/** Makes the node refuse the line, as one of the previous release does. */
+/** Makes the node refuse the line. */
 const asUnknownLine = (body: string) => body.replace("get_many", "unknown");
 
 describe("getMany", () => {

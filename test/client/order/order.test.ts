@@ -12,7 +12,6 @@ import {
   asNotApplied,
   compacted,
   noLeader,
-  notEnabled,
   outcomeUnknown,
   outOfSpace,
   overloaded,
@@ -253,21 +252,6 @@ describe("calls on a hot key", () => {
     network.stop(BATCH_RECHECK_MS);
     await all(increments(5));
     expect(requests()).toBe(1);
-  });
-
-  test("take a request each while the cluster's level is too low", async () => {
-    const { all, increments, network, requests } = setUp({ endpoints: [A] });
-    // Behind this proxy, only the refusal shows the level.
-    network.script(A, async (request) => {
-      const response = await network.backend.api.handle(request);
-      response.headers.delete("x-balsa-supports");
-      return response;
-    });
-    network.backend.node.on("txn", ({ command }, proceed) =>
-      command.after === undefined ? proceed() : Promise.reject(notEnabled("not yet")),
-    );
-    expect(await all(increments(5))).toEqual(upTo(5));
-    expect([requests(), network.now]).toEqual([5, 0]);
   });
 });
 

@@ -1,7 +1,7 @@
 /** Busy workers save work in three ways, and none may change what their jobs experience. */
 import { expect, test } from "bun:test";
 import { busyEarly } from "../../support/client-tuning";
-import { type Intercept, startStage } from "./queue-stage";
+import { startStage } from "./queue-stage";
 
 type Stage = ReturnType<typeof startStage>;
 const range = (length: number) => Array.from({ length }, (_, at) => at);
@@ -9,11 +9,11 @@ const count = ({ requests }: Stage, part: string) =>
   requests.filter((body) => body.includes(part)).length;
 
 /** Two workers of one client end their jobs at the same time, and so share batches. */
-function drainInBatches(stage: Stage, intercept?: Intercept, prefix = "") {
+function drainInBatches(stage: Stage, prefix: string) {
   const events: string[] = [];
   const onEvent = ({ type }) => events.push(type);
-  const { client, host } = stage.spawn({ batching: true, intercept, onEvent });
-  const queue = (prefix ? client.namespace(prefix) : client).queue("q");
+  const { client, host } = stage.spawn({ batching: true, onEvent });
+  const queue = client.namespace(prefix).queue("q");
   stage.settle(queue.addMany(range(24).map((value) => ({ value }))));
   const started: unknown[] = [];
   let waiting = Promise.withResolvers<void>();
@@ -31,31 +31,10 @@ function drainInBatches(stage: Stage, intercept?: Intercept, prefix = "") {
   expect(stage.settle(client.count(`${prefix}q/jobs/`))).toBe(0);
 }
 
-const asUnknownLine = (body: string) => body.replaceAll('"exchange":', '"unknown":');
-
 test("exchanges have a line of their own in a batch, also in a namespace", () => {
   using stage = startStage();
-  drainInBatches(stage, undefined, "app/");
+  drainInBatches(stage, "app/");
   expect(count(stage, '"exchange":"app/q"')).toBeGreaterThan(5);
-});
-
-test("a node without that line gets transactions", () => {
-  using stage = startStage();
-  drainInBatches(stage, (body, send) => send(asUnknownLine(body) || undefined));
-  expect(count(stage, '"exchange":')).toBe(1);
-});
-
-test("an exchange whose response is lost is repeated on a node without its line", () => {
-  using stage = startStage();
-  let lines = 0;
-  drainInBatches(stage, (body, send) => {
-    if (!body.includes('"exchange":') || ++lines < 3) return null;
-    if (lines > 3) return send(asUnknownLine(body));
-    return send()
-      .then((response) => response.text())
-      .then(() => Promise.reject(new TypeError("the connection broke")));
-  });
-  expect(lines).toBeGreaterThan(3);
 });
 
 test("a canceled job is aborted, although the jobs before it needed no watch", () => {

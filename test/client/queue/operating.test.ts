@@ -11,7 +11,7 @@ const ids = (items: readonly { id: string }[]) => items.map(({ id }) => id);
 const fail = () => Promise.reject(Error("down"));
 const HOUR = 3_600_000;
 
-test("an ordinary job has the keys, the values and the requests that it had in 0.13.0", () => {
+test("an ordinary job needs no side keys and no further requests", () => {
   using stage = startStage();
   const { client, cluster, requests, settle, spawn } = stage;
   const { queue } = spawn();
@@ -216,16 +216,14 @@ test("an urgent job does not wait until many due jobs have reached their priorit
   expect(settle(client.count("q/"))).toBe(0);
 });
 
-test("a pause counts the workers of 0.13.0, but not one that has joined at a full quota", () => {
+test("a worker that has joined at a full quota has the ID that 0.14.0 expects", () => {
   using stage = startStage();
-  const { client, queue, settle, spawn } = stage;
+  const { queue, settle, spawn } = stage;
   const intercept: Intercept = (body) =>
     body.includes("~worker/") ? refusal("out_of_space", 507) : null;
   settle(spawn({ intercept }).queue.work(() => {}));
-  const { id: lease } = settle(client.lease({ ttlMs: 60_000 }));
-  settle(client.set(`q/workers/${"1".repeat(32)}`, null, { lease }));
-  expect(settle(queue.pause())).toEqual({ ignoredBy: 1 });
-  expect(settle(queue.status()).workers.map(({ isCurrent }) => isCurrent)).toEqual([false, true]);
+  const id = expect.stringMatching(/ba15a001$/);
+  expect(settle(queue.status()).workers).toEqual([{ id, active: 0, isAlive: true }]);
 });
 
 test("a worker waits for full disks instead of giving up a result", () => {
@@ -254,15 +252,6 @@ test("a pause names a limit that a proxy hides", () => {
   const { queue } = stage.spawn({ intercept: unannounced });
   expect(() => stage.settle(queue.pause())).toThrow("--max-txn-ops");
   expect(stage.settle(queue.status()).isPaused).toBe(false);
-});
-
-test("jobs are found on nodes that cannot list by revision", () => {
-  using stage = startStage();
-  const intercept: Intercept = (_, __, url) =>
-    url.includes("created_at") ? refusal("invalid_request", 400) : null;
-  const { queue } = stage.spawn({ intercept });
-  stage.settle(queue.addMany(jobs(50)));
-  expect(stage.settle(queue.cancel("j49"))).toBe(true);
 });
 
 test("a worker reports an outage once, with its queue and its endpoint", () => {

@@ -1,7 +1,7 @@
 /** The order of priorities holds when the queue changes between a worker's read and its claim. */
 import { expect, test } from "bun:test";
 import type { Queue } from "../../../src/client";
-import { atLevel5, type Intercept, startStage } from "./queue-stage";
+import { type Intercept, startStage, withoutMove } from "./queue-stage";
 
 test("a claim that is on its way takes no new job before a more urgent one", () => {
   using stage = startStage();
@@ -35,7 +35,7 @@ function claimOrder(
   const intercept: Intercept = (body, send, url) => {
     const isClaim =
       body.includes("q/active/") && body.includes("q/ready/") && !body.includes('"move"');
-    return atLevel5(
+    return withoutMove(
       body,
       isClaim && count < 4 ? () => disturb(stage.queue, send, count++) : send,
       url,

@@ -1,6 +1,6 @@
 /** What a queue's workers request from the cluster. */
 import { expect, test } from "bun:test";
-import { atLevel5, startStage } from "./queue-stage";
+import { startStage } from "./queue-stage";
 
 test("an idle worker sends nothing but renewals, even while a delayed job waits", () => {
   using stage = startStage();
@@ -13,21 +13,18 @@ test("an idle worker sends nothing but renewals, even while a delayed job waits"
 });
 
 test.each([
-  { level: 6, workers: 1, concurrency: 1, requestsMax: 1.05 },
-  { level: 6, workers: 1, concurrency: 16, requestsMax: 0.08 },
-  { level: 6, workers: 8, concurrency: 1, requestsMax: 1.05 },
-  { level: 5, workers: 1, concurrency: 1, requestsMax: 1.05 },
-  // Workers race for jobs, so the result depends on the seed.
-  { level: 5, workers: 8, concurrency: 1, requestsMax: 2 },
+  { workers: 1, concurrency: 1, requestsMax: 1.05 },
+  { workers: 1, concurrency: 16, requestsMax: 0.08 },
+  { workers: 8, concurrency: 1, requestsMax: 1.05 },
 ])(
-  "a job takes few requests (level: $level, workers: $workers, concurrency: $concurrency)",
-  ({ concurrency, level, requestsMax, workers }) => {
+  "a job takes few requests (workers: $workers, concurrency: $concurrency)",
+  ({ concurrency, requestsMax, workers }) => {
     using stage = startStage();
     const { add, requests, spawn, until } = stage;
     add(216);
     let done = 0;
     for (let count = 0; count < workers; count++) {
-      const { queue } = spawn({ intercept: level === 5 ? atLevel5 : undefined });
+      const { queue } = spawn();
       void queue.work(() => done++, { concurrency });
     }
     // By then, each worker has finished its initial search for the claims of dead workers.
@@ -72,23 +69,6 @@ test("an idle worker takes a job at which busy workers have the first turns", ()
     settle(queue.add(job));
     until(() => started === job, 100);
   }
-});
-
-test("a worker starts to use move when the level rises", () => {
-  using stage = startStage();
-  const { add, cluster, requests, settle, spawn } = stage;
-  let isRaised = false;
-  const { host, queue } = spawn({
-    intercept: (...sent) => (isRaised ? null : atLevel5(...sent)),
-  });
-  const claimsByMove = () => requests.filter((body) => body.includes('"lookup"')).length;
-  add(20);
-  settle(queue.work(() => host.sleep(1000)));
-  cluster.run(3000);
-  expect(claimsByMove()).toBe(0);
-  isRaised = true;
-  cluster.run(12_000);
-  expect(claimsByMove()).toBePositive();
 });
 
 test("a worker that stopped watching during a backlog notices later jobs", () => {

@@ -36,11 +36,12 @@ export const unannounced: Intercept = async (_, send) => {
   return response;
 };
 
-/** Responds as a restored cluster of 0.13.0 does, which can stay at level 5. */
-export const atLevel5: Intercept = async (body, send) => {
-  const response = await (body.includes('"move"') ? refusal("not_enabled", 503) : send());
-  response.headers.set("x-balsa-supports", "level=5, max-txn-ops=128, max-request-bytes=4194304");
-  return response;
+/** Lets every `move` select nothing, so that the worker names the jobs that it claims. */
+export const withoutMove: Intercept = (body, send) => {
+  if (!body.includes('"move"')) return send();
+  const unmatched = (_: string, part) =>
+    part?.move === undefined ? part : { ...part, where: { value: "no state" } };
+  return send(JSON.stringify(JSON.parse(body, unmatched)));
 };
 
 export function startStage(requestLimits?: RequestLimits, limits: Partial<NodeLimits> = {}) {

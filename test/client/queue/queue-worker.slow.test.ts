@@ -1,12 +1,12 @@
 /** Workers with blocking handlers, low limits, lost responses, deployments and canceled jobs. */
 import { describe, expect, test } from "bun:test";
 import type { ClientEvent, Job } from "../../../src/client";
-import { atLevel5, type Intercept, refusal, startStage } from "./queue-stage";
+import { type Intercept, refusal, startStage, withoutMove } from "./queue-stage";
 
 const EMPTY = { ready: 0, delayed: 0, active: 0, dead: 0 };
-const LEVELS = [
-  { level: 6, intercept: undefined },
-  { level: 5, intercept: atLevel5 },
+const CLAIMS = [
+  { by: "move", intercept: undefined },
+  { by: "name", intercept: withoutMove },
 ];
 const forever = () => new Promise(() => {});
 const isClaim = (body: string) => body.includes('"value":{"attempts":1}');
@@ -18,7 +18,7 @@ function recordJobEvents() {
   return { onEvent, types };
 }
 
-describe.each(LEVELS)("at level $level, a worker", ({ intercept }) => {
+describe.each(CLAIMS)("with claims by $by, a worker", ({ intercept }) => {
   test("does not complete a job whose value is missing", () => {
     using stage = startStage();
     const { client, cluster, queue, settle, spawn } = stage;
@@ -164,7 +164,7 @@ test("a worker reads large values one by one if they do not fit in a response", 
   for (const _ of range(5)) settle(queue.add("x".repeat(900_000)));
   const lengths: number[] = [];
   const handler = ({ value }: Job<unknown>) => lengths.push(`${value}`.length);
-  const worker = settle(spawn({ intercept: atLevel5 }).queue.work(handler, { concurrency: 5 }));
+  const worker = settle(spawn({ intercept: withoutMove }).queue.work(handler, { concurrency: 5 }));
   until(() => lengths.length === 5);
   settle(worker.close());
   expect([lengths, settle(client.count("q/"))]).toEqual([Array(5).fill(900_000), 0]);

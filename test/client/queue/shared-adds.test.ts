@@ -109,18 +109,14 @@ test("a taken ID does not change the order of a burst", () => {
   expect(runs).toEqual(range(100).filter((at) => at !== 3));
 });
 
-test.each([
-  ["announces it", undefined, 4, 4],
-  ["does not announce it", unannounced, 0, 4],
-  ["refuses it", (body, send) => send(body.replaceAll("omit_results", "x") || undefined), 4, 8],
-])("omitting results adds each job once if the node %s", (_, intercept, omitting, shared) => {
+test("a shared transaction omits its results, and adds each job once", () => {
   using stage = setUp();
-  const { queue } = stage.spawn({ batching: true, intercept });
+  const { queue } = stage.spawn({ batching: true });
   stage.settle(queue.counts());
   for (const _ of range(2)) expect(stage.burst(queue, 100).every(({ added }) => added)).toBe(true);
   const lines = stage.requests.flatMap((body) => body.split("\n")).filter(isShared);
-  expect(lines).toHaveLength(shared);
-  expect(lines.filter((line) => line.includes("omit_results"))).toHaveLength(omitting);
+  expect(lines).toHaveLength(4);
+  expect(lines.filter((line) => line.includes("omit_results"))).toHaveLength(4);
   expect(stage.settle(stage.queue.counts()).ready).toBe(200);
 });
 

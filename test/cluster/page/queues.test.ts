@@ -233,17 +233,14 @@ pageTest("closing a confirmation stops its retries", async ({ admin, click, page
   expect(await admin.queue("mail").get("ann")).not.toBeNull();
 });
 
-pageTest("pauses a queue, and warns about workers that ignore it", async (scene) => {
+pageTest("pauses and resumes a queue", async (scene) => {
   const { admin, click, page, see, visit } = scene;
   const mail = admin.queue("mail");
-  // This is the only key by which a worker of 0.13.0 announces itself.
-  await using lease = await admin.lease();
-  await admin.set(`mail/workers/${"0".repeat(32)}`, null, { lease: lease.id });
+  await mail.add("ann");
   await visit("#queues/mail");
   await click("Pause");
-  await see("dialog", "1 worker of Balsa 0.13.0 or earlier ignores a pause");
   await click("Pause queue");
-  await see(".notice", "This queue is paused. 1 worker of Balsa 0.13.0");
+  await see(".notice", "This queue is paused.");
   expect((await mail.status()).isPaused).toBe(true);
   await expectUsable(page, "paused");
   await page.getByRole("link", { name: "All queues" }).click();

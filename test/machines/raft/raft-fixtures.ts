@@ -134,6 +134,7 @@ export const appendEntries = (
   ...appendEntriesHeader(facts),
   entries: facts.entries ?? [],
   confirmedAgeMs: null,
+  timeMs: 0,
 });
 /** An outgoing AppendEntries, before the host attaches the entries of `range`. */
 export const appendEntriesRange = (

@@ -242,5 +242,5 @@ function withEntries(message: OutgoingRaftMessage, log: readonly LogEntry[]): Ra
   if (message.type !== "AppendEntries") return message;
   const { range, ...header } = message;
   const entries = range === null ? [] : log.slice(indexPlus(range.firstIndex, -1), range.lastIndex);
-  return { ...header, entries, confirmedAgeMs: null };
+  return { ...header, entries, confirmedAgeMs: null, timeMs: 0 };
 }

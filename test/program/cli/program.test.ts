@@ -70,7 +70,9 @@ describe("exit codes", () => {
     expect(await answered(["set", "a", "b"], 503, "no_leader", { retryable: true })).toMatchObject({
       code: 1,
       out: "",
-      err: "balsa: it is no_leader; nothing was changed",
+      err: expect.stringMatching(
+        /^balsa: it is no_leader \(reported by \S+\); nothing was changed$/,
+      ),
     });
     expect(await answered(["status"], 503, "no_leader")).toMatchObject({ code: 1 });
   });

@@ -126,18 +126,12 @@ test("result prints how a job has ended, and --once respects a kept job", async 
   expect((await json("add", "x", "--id", "text", "--once")).out.added).toBe(false);
 });
 
-test("pause fails if a worker of the last release ignores it", async () => {
-  const { cli, client, network, run } = setUp();
+test("pauses and resumes a queue", async () => {
+  const { run } = setUp();
   expect(await run("pause")).toMatchObject({ code: 0, err: expect.stringContaining("no jobs or") });
   expect((await run("show")).out).toMatch(/PAUSED\nmail .* yes\n/);
   expect((await run("resume")).out).toBe("resumed mail\n");
   expect((await run("resume")).out).toBe("mail was not paused\n");
-  const lease = (await cli.run(["lease", "grant", "1h"])).out.trim();
-  await network.settle(client.set(`mail/workers/${"a1".repeat(16)}`, null, { lease }));
-  expect(await run("pause")).toMatchObject({
-    code: 1,
-    err: expect.stringMatching(/1 worker ignores the pause.*0\.13\.0/),
-  });
 });
 
 test("--prometheus gives each queue its own printable label", async () => {

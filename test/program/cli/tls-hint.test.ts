@@ -25,7 +25,8 @@ test("suggests --cert and --key when a node requires a client certificate", asyn
   const cli = new TestCli();
   const detail = "this client was rejected: it presented no certificate";
   const type = "urn:balsa:problem:unauthenticated";
-  const problem = { type, code: "unauthenticated", detail, outcome: null, retryable: false };
+  const facts = { detail, cause: "client_certificate", outcome: null, retryable: false };
+  const problem = { type, code: "unauthenticated", ...facts };
   const headers = { "content-type": "application/problem+json" };
   const refuse = () => Response.json(problem, { status: 401, headers });
   cli.network.script("http://a:1", refuse);

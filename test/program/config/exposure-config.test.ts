@@ -113,7 +113,8 @@ describe("--certs", () => {
     expect(() => read(`${REMOTE} --certs ${folderWith("ca.crt")}`)).toThrow("certs/nodes/a");
   });
 
-  test("has no variable, which a rollback would ignore", () => {
-    expect(() => read(LOCAL, { BALSA_CERTS: "certs" })).toThrow("no setting BALSA_CERTS");
+  test("can be named by BALSA_CERTS", () => {
+    const BALSA_CERTS = folderWith("node.crt");
+    expect(read(LOCAL, { BALSA_CERTS })).toMatchObject({ hasCertsFolder: true });
   });
 });

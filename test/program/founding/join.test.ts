@@ -17,7 +17,7 @@ const voter = {
   stays_learner: false,
   healthy: true,
   last_log_index: 7,
-  version: "0.13.0",
+  version: "0.14.0",
 } as const;
 const before: View = {
   cluster_id: "c0ffee",

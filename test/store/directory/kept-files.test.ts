@@ -106,7 +106,7 @@ describe("a rejoin", () => {
     );
   });
 
-  test("leaves other unused files alone, and gives no kept file a name that 0.13.0 takes", () => {
+  test("leaves other unused files alone, and gives no kept file the suffix of a data file", () => {
     const rig = new Rig();
     rig.put("original-log.balsa");
     for (const _ of [1, 2]) rejoinAfter(rig);

@@ -66,9 +66,7 @@ const Password = Type.String({
   error: PASSWORD_RULE,
 });
 
-const Etag = Type.Optional(
-  Type.String({ description: "Identifies this state, for a conditional change." }),
-);
+const Etag = Type.String({ description: "Identifies this state, for a conditional change." });
 /** A node that does not know a query parameter rejects it, whereas it would ignore `If-Match`. */
 export const ChangeQuery = t.Object(
   {

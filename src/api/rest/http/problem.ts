@@ -70,6 +70,7 @@ export function toProblem(error: RequestError, method: string, challenge = BEARE
     token: facts.token,
     key: facts.key,
     alarm: facts.alarm,
+    cause: facts.cause,
     limit: facts.limit,
     actual: facts.actual,
   };
@@ -143,8 +144,8 @@ export function unwrapRequestError(error: unknown): RequestError | null {
 }
 
 /**
- * A client compares the key with its own, to detect a proxy that has changed it. It reads the key
- * from the detail as long as it supports 0.13.0, which sends no `key`, so do not reword that.
+ * A client compares the key with its own, to detect a proxy that has changed it. The client of
+ * 0.14.0 reads the key from the detail, so do not reword that.
  */
 export const keyNotFound = (key: string): RequestError =>
   refused("key_not_found", `there is no key ${JSON.stringify(key)}`, { key });

@@ -91,11 +91,9 @@ export const UsageAnswer = named(
     }),
     total: responseObject({ ...keyUsage, ...ownedUsage }, "The whole store."),
     selected: responseObject(keyUsage, "The keys with the prefix that the caller may read."),
-    kept_jobs: Type.Optional(
-      responseObject(
-        keyUsage,
-        "Those of them that are completed jobs, which queues keep for `keepMs`.",
-      ),
+    kept_jobs: responseObject(
+      keyUsage,
+      "Those of them that are completed jobs, which queues keep for `keepMs`.",
     ),
     prefixes: Type.Array(PrefixUsage, {
       description: "The largest first. A prefix includes the longer ones within it.",

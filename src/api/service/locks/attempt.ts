@@ -190,8 +190,6 @@ export class LockAttempt {
     if (conflictingKey !== undefined) {
       throw blockedBy(conflictingKey, "has the name of this lease's lock entry");
     }
-    // If an attempt on a node of 0.13.0 has deleted the entry, it is about to revoke the lease.
-    if (this.#lease.isGranted && previous !== "none") throw leaseEnded();
     const mayBeRetry = previous === "found" || this.#sharedKey !== null;
     if (mayBeRetry || queue.predecessorOf() === undefined) return this.#enqueue();
     throw this.#request.waitMs === 0 ? lockUnavailable(queue) : leaseEnded();

@@ -103,7 +103,7 @@ function describeQuota({ quota, total }: UsageAnswer): string {
 }
 
 function describeKeptJobs({ kept_jobs: kept }: UsageAnswer): string[] {
-  if (!kept?.keys) return [];
+  if (kept.keys === 0) return [];
   const size = `${formatBytes(kept.key_bytes)} in ${formatKeyCount(kept.keys)}`;
   const command = `balsa delete --prefix 'QUEUE${KEPT_JOBS_FOLDER}'`;
   const advice = `To free them, lower the workers' keepMs, or run ${command}`;

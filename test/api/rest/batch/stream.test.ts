@@ -25,7 +25,7 @@ describe("POST /v1/batch?stream=true", () => {
     expect((await stream.nextLine()).headers).toMatchObject({
       "x-balsa-cluster": stream.response.headers.get("x-balsa-cluster"),
       "x-balsa-leader": "1",
-      "x-balsa-supports": expect.stringContaining("batch-stream=1"),
+      "x-balsa-supports": expect.stringContaining("max-txn-ops="),
     });
     stream.send({ set: "a", value: 1 });
     expect(await stream.nextLine()).toMatchObject({ position: 0, status: 200 });

@@ -82,19 +82,9 @@ describe("a transaction is refused before it reaches the node", () => {
       twice("a"),
     ],
     [
-      "for 129 operations",
-      { then: many(129) },
-      "body then: has 129 items; at most 128 are allowed by --max-txn-ops",
-    ],
-    [
       "for 129 operations in parts",
       { then: [{ then: many(64), else: many(64) }] },
       expect.stringContaining("129 operations in one branch"),
-    ],
-    [
-      "for 129 conditions",
-      { if: Array(129).fill({ key: "a", exists: true }) },
-      "body if: has 129 items; at most 128 are allowed by --max-txn-ops",
     ],
     [
       "for 129 comparisons",
@@ -110,6 +100,17 @@ describe("a transaction is refused before it reaches the node", () => {
       expect(node.entries).toEqual([]);
     });
   }
+
+  test.each([
+    ["then", many(129), "too_many_operations"],
+    ["if", Array(129).fill({ key: "a", exists: true }), "too_many_conditions"],
+  ])("for 129 items in %s", async (part, items, cause) => {
+    const { send, node } = testApi();
+    const detail = `body ${part}: has 129 items; at most 128 are allowed by --max-txn-ops`;
+    const problem = { ...invalidRequest(detail), cause, actual: 129, limit: 128 };
+    expect((await transact(send, { [part]: items })).json()).toEqual(problem);
+    expect(node.entries).toEqual([]);
+  });
 
   test("for a condition in a header", async () => {
     const { send } = testApi();

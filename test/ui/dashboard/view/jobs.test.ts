@@ -2,12 +2,7 @@ import { expect, test } from "bun:test";
 import { JsonText } from "../../../../src/base/json/parts";
 import type { QueueStatus } from "../../../../src/client";
 import type { JobRow } from "../../../../src/client/overview/job-rows";
-import {
-  describeOldWorkers,
-  jobColumns,
-  jobFacts,
-  stateTitle,
-} from "../../../../src/ui/dashboard/view/jobs";
+import { jobColumns, jobFacts, stateTitle } from "../../../../src/ui/dashboard/view/jobs";
 import { formatValue } from "../../../../src/ui/dashboard/view/values";
 
 const NOW_MS = 1_000_000;
@@ -18,13 +13,13 @@ function cells(job: JobRow) {
   return [...numbers, ...texts].map(({ format }) => format(job, NOW_MS));
 }
 
-const statusWith = (...workers: { isAlive: boolean; isCurrent: boolean }[]): QueueStatus => ({
+const STATUS: QueueStatus = {
   name: "mail",
   counts: { ready: 200_000, delayed: 0, active: 0, dead: 0 },
   isPaused: true,
   waitingSinceMs: null,
-  workers: workers.map((worker) => ({ id: "w", active: 0, ...worker })),
-});
+  workers: [],
+};
 
 test("a delayed job shows when it is due, or since when", () => {
   const job = { ...JOB, state: "delayed", priority: 3 } as const;
@@ -63,19 +58,9 @@ test("the facts of a job omit what is unknown", () => {
 });
 
 test("a state shows its count if it has one", () => {
-  expect(stateTitle("ready", statusWith())).toBe("Ready 200,000");
-  expect(stateTitle("retrying", statusWith())).toBe("Retrying");
+  expect(stateTitle("ready", STATUS)).toBe("Ready 200,000");
+  expect(stateTitle("retrying", STATUS)).toBe("Retrying");
   expect(stateTitle("ready", undefined)).toBe("Ready");
-});
-
-test("warns only about running workers that ignore a pause", () => {
-  const old = { isAlive: true, isCurrent: false };
-  const harmless = [
-    { isAlive: true, isCurrent: true },
-    { isAlive: false, isCurrent: false },
-  ];
-  expect(describeOldWorkers(statusWith(...harmless))).toBe("");
-  expect(describeOldWorkers(statusWith(old, old, ...harmless))).toStartWith("2 workers of Balsa");
 });
 
 test("a whole value keeps its digits, and shows bytes and invisible characters", () => {
