@@ -3,6 +3,7 @@ import { expect, test } from "bun:test";
 import packageJson from "../../package.json";
 import { projectRoot } from "../architecture/source";
 import { readPage } from "../support/markdown";
+import { RELEASES } from "./releases";
 
 const { version } = packageJson;
 const findFiles = (pattern: string): string[] => [...new Bun.Glob(pattern).scanSync(projectRoot)];
@@ -25,9 +26,13 @@ test("every image tag and file name in the manual and in deploy has the version"
   expect(names.filter((name) => !name.startsWith(`${version} `))).toEqual([]);
 });
 
-test("the list of releases and the changelog have the version", () => {
+test("the changelog has the version", () => {
   expect(readPage("CHANGELOG.md").match(/^## (\d\S*)/m)?.[1]).toBe(version);
-  expect(readPage("docs/operations/upgrades.md")).toContain(`\n| ${version} | `);
+});
+
+test("the changelog names the commit of each recorded release", () => {
+  const commits = readPage("CHANGELOG.md").match(/(?<=^Commit )\w+(?=, level \d+\.$)/gm);
+  expect(commits?.toReversed()).toEqual([...RELEASES]);
 });
 
 test("each release in the changelog has a date", () => {

@@ -1,4 +1,4 @@
-/** Runs the manual's migration on `keyv-released.json`, which the drivers of two releases wrote. */
+/** Runs the changelog's migration on `keyv-released.json`, which the drivers of two releases wrote. */
 import { afterEach, expect, setSystemTime, test } from "bun:test";
 import { KeyvBalsa } from "balsa/keyv";
 import { startBalsa } from "balsa/testing";
@@ -8,7 +8,7 @@ import released from "./keyv-released.json";
 import { Keyv5 } from "./keyv5";
 
 const WRITTEN_AT = new Date("2026-01-01T00:00:00Z");
-const page = readPage("docs/operations/older-releases.md");
+const page = readPage("CHANGELOG.md");
 const [, migration] = /example: keyv migration\n(.*?)```/s.exec(page);
 
 afterEach(() => setSystemTime());

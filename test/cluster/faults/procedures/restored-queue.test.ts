@@ -1,5 +1,5 @@
 /**
- * "Repair a restored queue" in older-releases.md. Each recorded backup has a queue that
+ * "Repair a restored queue" in the changelog. Each recorded backup has a queue that
  * `balsa import` or `balsa rollback` of 0.12.0 restored beside a worker. It had the jobs `dead`,
  * `active` and `ready`, and those of `DUE` and `LATER`.
  */
@@ -35,7 +35,7 @@ async function damage(client: Client): Promise<void> {
 }
 
 async function repair(operator: Operator, client: Client): Promise<string[]> {
-  const steps = section("older-releases.md#Repair a restored queue");
+  const steps = section("../../CHANGELOG.md#Repair a restored queue");
   const logged: string[] = [];
   const log = (line: string) => logged.push(line);
   await runCode(client, steps.block("client.transact"), { console: { log } });
