@@ -29,7 +29,9 @@ export async function declaredFacts(root: string): Promise<string[]> {
   return [
     ...commandFacts(await readCommandTree(root, modules), "command"),
     ...[...modules.VARIABLES].map((name) => `variable ${name}`),
-    ...modules.FLAGS.map(({ environment, name }) => `flag --${name} reads ${environment}`),
+    ...modules.FLAGS.filter(({ environment }) => environment !== "").map(
+      ({ environment, name }) => `flag --${name} reads ${environment}`,
+    ),
     ...codeFacts(modules),
     ...sourceFacts(root),
     ...(await etcdFacts(root)),
