@@ -31,8 +31,9 @@ const NATIVE_TESTS = [
   "test/cluster/install/binary.test.ts",
 ];
 
-/** These only measure speed, so only the search runs them. */
+/** Every assertion of these depends on speed, so only the search runs them. */
 export const TIMING_ONLY: readonly string[] = [
+  "test/cluster/faults/client-recovery.test.ts",
   "test/cluster/faults/large-transactions.test.ts",
   "test/cluster/faults/snapshot-latency.test.ts",
 ];

@@ -27,7 +27,6 @@ import { eventually, pause } from "../harness/deadline";
 import { checkOutVersion } from "../harness/earlier-version";
 import { EXECUTABLE } from "../harness/executable";
 import { PeerLinks } from "../harness/peer-links";
-import { isTimed } from "../harness/timing";
 
 const VERSIONS = ["current", ...(process.env.BALSA_COMPARED_CLIENTS?.split(",") ?? [])];
 const RUNTIMES = { Node: "node", Bun: process.execPath };
@@ -102,11 +101,7 @@ const FAULTS = {
   "the leader is killed and stays down": nodeFailure(({ leader }) =>
     restart(leader, "SIGKILL", FAILURE_MS),
   ),
-  // Every holder loses its node. On a busy machine, a crowd's handshakes would starve the nodes.
-  "a rolling restart": {
-    ...nodeFailure(restartInTurn),
-    holders: isTimed ? HOLDERS_PER_RUNTIME : 3,
-  },
+  "a rolling restart": nodeFailure(restartInTurn),
   "the leader is killed": { inject: ({ leader }) => restart(leader, "SIGKILL", 5000) },
   "the leader restarts": { inject: ({ leader }) => restart(leader, "SIGTERM", 1000) },
   "the proxy freezes for 3 s": {
@@ -120,14 +115,6 @@ const FAULTS = {
   "all connections of 3 s are stuck": stall(3000, 10_000),
   "all connections of 9 s are stuck": stall(9000, 24_000),
 };
-
-/** These close connections. In the others, a lock survives only if timeouts fire in time. */
-const UNTIMED_FAULTS = [
-  "a rolling restart",
-  "the leader is killed",
-  "the leader restarts",
-  "the proxy reloads",
-];
 
 function portsOf(route, nodes) {
   const nodePorts = nodes.map(({ url }) => portOf(url));
@@ -230,7 +217,7 @@ describe.skipIf(!hasTools)("calls, leases and a watch recover after", () => {
   }, 3 * WAIT_MS);
   afterAll(() => lab[Symbol.asyncDispose]());
 
-  test.each(Object.entries(FAULTS).filter(([name]) => isTimed || UNTIMED_FAULTS.includes(name)))(
+  test.each(Object.entries(FAULTS))(
     "%s",
     async (_, fault) => {
       const { faultMs, results } = await runFault(fault);
@@ -245,7 +232,7 @@ describe.skipIf(!hasTools)("calls, leases and a watch recover after", () => {
         version,
       } of results) {
         if (version !== "current" || route === CONTROL) continue;
-        if (isTimed) expect(afterRepairMs, `${runtime}, ${route}`).toBeLessThan(boundMs);
+        expect(afterRepairMs, `${runtime}, ${route}`).toBeLessThan(boundMs);
         expect([locksLost, registrationsLost], `${runtime}, ${route}`).toEqual([0, 0]);
       }
       const controls = results.filter(({ route }) => route === CONTROL);

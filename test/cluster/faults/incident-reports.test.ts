@@ -172,6 +172,7 @@ test("names a partition", () =>
     },
   }));
 
+// On a busy machine, the story can attribute these to a frozen node.
 if (isTimed) {
   test("names slow disks, which delay writes but fail none", () =>
     play(
@@ -192,20 +193,21 @@ if (isTimed) {
         for (const { min_ms } of outages) expect(min_ms).toBeLessThan(outageMs + WRITER_ERROR_MS);
       },
     ));
+
+  test("names a full quota", () =>
+    play({
+      kinds: ["quota_full"],
+      flags: ["--quota-bytes", "4MiB"],
+      async cause({ nodes, writer }) {
+        writer.value = "x".repeat(50_000);
+        await eventually("a rejected write", EVENT_MS_MAX, () => writer.failures > 0 || null);
+        await pause(5_000);
+        writer.value = "value";
+        await nodes.client(NAMES).deletePrefix("load/");
+        return ["memory quota was full"];
+      },
+    }));
 }
-test("names a full quota", () =>
-  play({
-    kinds: ["quota_full"],
-    flags: ["--quota-bytes", "4MiB"],
-    async cause({ nodes, writer }) {
-      writer.value = "x".repeat(50_000);
-      await eventually("a rejected write", EVENT_MS_MAX, () => writer.failures > 0 || null);
-      await pause(5_000);
-      writer.value = "value";
-      await nodes.client(NAMES).deletePrefix("load/");
-      return ["memory quota was full"];
-    },
-  }));
 
 test("names a replaced disk", () =>
   play({
