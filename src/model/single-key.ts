@@ -105,7 +105,7 @@ export type BaseCondition = null | "absent" | Revision;
 export function toBaseCondition(txn: Txn): BaseCondition | undefined {
   const { compares, isSingleKey, success } = txn;
   const write = success[0];
-  if (isSingleKey !== true || write === undefined || write.op === "txn") return undefined;
+  if (isSingleKey !== true || (write?.op !== "put" && write?.op !== "delete")) return undefined;
   if (write.op === "put" && (write.lease !== NO_LEASE || write.ttl !== undefined)) return undefined;
   if (isLargeWrite(write)) return undefined;
   const first = compares[0];

@@ -8,6 +8,7 @@ import {
   type RequestError,
   refused,
   resultMismatch,
+  timedOut,
 } from "../../model/errors";
 import type { TxnRefusal } from "../../model/txn";
 import type { LeaseId, Revision } from "../../model/types";
@@ -49,7 +50,7 @@ export function preconditionFailed(modRevision?: Revision): RequestError {
 
 const DISARM = "run etcdctl alarm disarm";
 
-function errorForReason(reason: TxnRefusal): RequestError {
+export function errorForReason(reason: TxnRefusal): RequestError {
   switch (reason) {
     case "tooManyKeys":
       return refused(
@@ -58,6 +59,12 @@ function errorForReason(reason: TxnRefusal): RequestError {
       );
     case "keyWrittenTwice":
       return invalidRequest("the transaction writes a key twice");
+    case "jobConflict":
+      return invalidRequest(
+        "the transaction names a job twice, or also writes keys in the folders of its queue",
+      );
+    case "jobMoved":
+      return timedOut("workers have moved the job during every attempt", "not_applied");
     case "notAnInteger":
       return refused("not_an_integer", "cannot increment a key whose value is not an integer");
     case "integerOverflow":

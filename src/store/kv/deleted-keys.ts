@@ -3,9 +3,11 @@
  * large commands, and the quota to recognize those that free memory.
  */
 import type { StoredCommand } from "../../codec/commands";
-import { isDelete } from "../../model/operation-kinds";
+import { isDelete, isJobOperation } from "../../model/operation-kinds";
+import { queueKey } from "../../model/queue/keys";
 import type { Txn } from "../../model/txn";
 import type { KvState } from "./kv-state";
+import { newestOf } from "./queue/job-states";
 
 /** Estimates how many keys a command deletes through ranges, moves and leases. */
 export function estimateDeletedKeys(state: KvState, command: StoredCommand): number {
@@ -38,6 +40,9 @@ export function mayFreeData(state: KvState, command: StoredCommand): boolean {
 const hasKeyToDelete = (state: KvState, { failure, success }: Txn): boolean =>
   [...success, ...failure].some((operation) => {
     if (operation.op === "txn") return hasKeyToDelete(state, operation);
+    if (isJobOperation(operation) && operation.op !== "claimJobs") {
+      return newestOf(state, queueKey(operation.queue, "jobs", operation.id)) !== null;
+    }
     if (!isDelete(operation)) return false;
     if (operation.end !== null) return state.versions.count(operation, null).count > 0;
     return state.currentVersion(state.versions.idOf(operation.key)) !== null;

@@ -9,7 +9,13 @@ import type { Credentials, Service } from "../../service/service";
 import { keyFromText } from "../../service/validation";
 import { readLockBody, readProclaimBody } from "../http/bodies";
 import type { Replies } from "../http/replies";
-import { callOptions, readWaitMs, requestState, wantsType } from "../http/requests";
+import {
+  callOptions,
+  readIdempotencyKey,
+  readWaitMs,
+  requestState,
+  wantsType,
+} from "../http/requests";
 import { EVENT_STREAM, EVENTS, eventText } from "../http/server-events";
 import { keyMember, toKeyFields, valueMembers } from "../keys/json";
 import { LockParams, LockQuery, ReleaseQuery, TimeoutQuery } from "../request-schemas";
@@ -60,7 +66,7 @@ export const lockRoutes = ({ service, keepOpen, replies, streams }: LockRoutePar
   const acquire = async ({ credentials, params: { name }, query, request }: AcquireContext) => {
     const waitMs = readWaitMs(query.wait);
     const options = { ...callOptions(query), connection: request };
-    const idempotencyKey = request.headers.get("idempotency-key");
+    const idempotencyKey = readIdempotencyKey(request);
     const lock = { kind: "lock", name: keyFromText(name), waitMs, idempotencyKey } as const;
     const body = await readLockBody(request, service.clock);
     keepOpen(request);

@@ -1,6 +1,6 @@
 /** Reads and validates request bodies. The readers throw `invalid_request` for bad input. */
 
-import type { TSchema } from "@sinclair/typebox";
+import type { Static, TSchema } from "@sinclair/typebox";
 import { type TypeCheck, TypeCompiler } from "@sinclair/typebox/compiler";
 import type { Clock } from "../../../actors/runtime/clock";
 import { parseDurationMs } from "../../../base/durations";
@@ -49,13 +49,39 @@ export async function readJsonText(
 export async function readTxnBody(
   request: Request,
   clock: Clock,
-  operationsMax: number,
+  { operationsMax, seed }: { readonly operationsMax: number; readonly seed: () => string },
   memory?: Release,
 ): Promise<Txn> {
   const text = decodeJson(await readBytes(request, clock, memory));
   return hasStoredValues(request)
-    ? readStoredValuesTxn(text, operationsMax)
-    : readTxn(parseTxnJson(text), operationsMax);
+    ? readStoredValuesTxn(text, operationsMax, seed)
+    : readTxn(parseTxnJson(text), operationsMax, seed);
+}
+
+/**
+ * Returns a reader of bodies with this schema. It also returns their source, in which the values
+ * lie within `levels` levels. The first `envelopeDepth` do not count toward the limit on nesting.
+ */
+export function bodyReader<Schema extends TSchema>(
+  schema: Schema,
+  levels = 1,
+  envelopeDepth = levels - 1,
+) {
+  const check = TypeCompiler.Compile(schema);
+  return async (request: Request, clock: Clock, memory?: Release) => {
+    const text = decodeJson(await readBytes(request, clock, memory));
+    const json = parseStrictJson(text, envelopeDepth, levels);
+    return { body: checkedBody(check, json), json };
+  };
+}
+
+function checkedBody<Schema extends TSchema>(
+  check: TypeCheck<Schema>,
+  json: StrictJson,
+): Static<Schema> {
+  const body: unknown = json.parsed;
+  if (check.Check(body)) return body;
+  throw schemaError({ type: "body", valueError: check.Errors(body).First() });
 }
 
 const setBody = TypeCompiler.Compile(SetBody);
@@ -117,11 +143,7 @@ function parseWithValue<Schema extends TSchema>(
   defaultJson = "",
 ) {
   const json = parseStrictJson(decodeJson(bytes) || defaultJson);
-  const body: unknown = json.parsed;
-  if (!check.Check(body)) {
-    throw schemaError({ type: "body", valueError: check.Errors(body).First() });
-  }
-  return { body, value: valueField(json) };
+  return { body: checkedBody(check, json), value: valueField(json) };
 }
 
 /** Returns the `value` field of a validated object as it is stored, or else an empty string. */

@@ -13,7 +13,8 @@ import { parseQuery } from "./requests";
 function useOf(url: string): BodyUse {
   const path = urlPath(url);
   if (path === "/set" || path.startsWith("/v1/kv/")) return "writesKeys";
-  return path === "/v1/txn" || path === "/v1/batch" ? "accessesKeys" : "other";
+  const carriesJobs = path.startsWith("/v1/jobs") && !/\/(claim|renew)$/.test(path);
+  return carriesJobs || path === "/v1/txn" || path === "/v1/batch" ? "accessesKeys" : "other";
 }
 
 /** A stream limits its own memory, and must not wait for the end of its body. */

@@ -25,6 +25,7 @@ const KINDS: Readonly<Record<RequestErrorCode, ProblemKind>> = {
   not_found: { status: 404, title: "Not found" },
   lease_not_found: { status: 404, title: "No such lease" },
   lock_held: { status: 409, title: "Lock is held" },
+  claim_lost: { status: 409, title: "Claim is lost" },
   method_not_allowed: { status: 405, title: "Method not allowed" },
   not_ready: { status: 503, title: "Not ready" },
   not_enabled: { status: 503, title: "Not enabled yet" },

@@ -1,5 +1,7 @@
 /** Builds all responses, so that they carry the same headers. */
 
+import type { Clock } from "../../../actors/runtime/clock";
+import { chunkStream } from "../../../base/streams";
 import { formatAnnouncement } from "../../../model/announcement";
 import { isProvisional } from "../../../model/cluster-id";
 import type { NodeSummary } from "../../../model/cluster-status";
@@ -10,6 +12,7 @@ import type { Revision } from "../../../model/types";
 import { challengeFor } from "../../service/auth/challenge";
 import type { PublicNodeState } from "../../service/service";
 import { toProblem } from "./problem";
+import { encodeChunks } from "./streams";
 
 export interface ReplyMetadata {
   /** The revision of the response. The default is the node's current revision. */
@@ -50,6 +53,24 @@ export class Replies {
   /** Appends a newline, so that the output of `curl` is readable in a terminal. */
   json(text: string, facts: ReplyMetadata = JSON_PARTS): Response {
     return this.write(`${text}\n`, JSON_PARTS, facts);
+  }
+
+  /** Streams a large response. The socket's buffer takes any other whole. */
+  jsonPieces(
+    texts: Iterable<string>,
+    facts: ReplyMetadata & Pick<ReadContext, "release">,
+    clock: Clock,
+  ): Response {
+    const { release } = facts;
+    if (release !== undefined && !release.isMedium) {
+      return this.write(
+        chunkStream({ chunks: encodeChunks(texts), release }, clock),
+        JSON_PARTS,
+        facts,
+      );
+    }
+    release?.();
+    return this.json([...texts].join(""), facts);
   }
 
   body(body: Body, parts: ReplyInit): Response {

@@ -29,9 +29,13 @@ export const storedValueLimits = (
 });
 
 /** Reads a transaction, and applies the limit on nesting to each value instead of the body. */
-export function readStoredValuesTxn(source: string, operationsMax: number): Txn {
+export function readStoredValuesTxn(
+  source: string,
+  operationsMax: number,
+  seed: () => string,
+): Txn {
   const json = parseTxnJson(source, ENVELOPE_DEPTH);
-  const txn = readTxn(json, operationsMax);
+  const txn = readTxn(json, operationsMax, seed);
   if (json.depth > JSON_DEPTH_MAX) assertValueDepths(txn);
   return txn;
 }

@@ -1,6 +1,5 @@
 /** The route for multi-key transactions. */
 import { Elysia } from "elysia";
-import { readTxnBody } from "../http/bodies";
 import { requestState } from "../http/requests";
 import { TimeoutQuery } from "../request-schemas";
 import { Problem, writeProblems } from "../schemas";
@@ -14,10 +13,7 @@ export const txnRoutes = (keys: KeyController) =>
     .decorate(requestState)
     .post(
       "/v1/txn",
-      ({ credentials, request, query }) =>
-        keys.transact({ credentials, request, query }, (memory) =>
-          readTxnBody(request, keys.clock, keys.limits.txnOperationsMax, memory),
-        ),
+      ({ credentials, request, query }) => keys.transact({ credentials, request, query }),
       {
         // The handler reads the body itself, for the same reasons as in `POST /set`.
         parse: "none",

@@ -16,6 +16,7 @@ import {
   responseObject,
   TYPE_NAME,
 } from "../schemas";
+import { AddJobBody, CancelJobBody, RescheduleJobBody } from "./job-operations";
 import { ttlFields, ttlSchema } from "./ttl";
 
 const encoding = Type.Optional(
@@ -130,6 +131,9 @@ export const OPERATION_BODIES = {
     },
     noExtraProperties,
   ),
+  add_job: Type.Object({ add_job: AddJobBody }, noExtraProperties),
+  cancel_job: Type.Object({ cancel_job: CancelJobBody }, noExtraProperties),
+  reschedule_job: Type.Object({ reschedule_job: RescheduleJobBody }, noExtraProperties),
 } satisfies Record<OperationName, TSchema>;
 
 const txnSchema = <Condition extends TSchema, Operation extends TSchema>(
@@ -151,7 +155,7 @@ export const TxnBody = txnSchema(Type.Unknown(), Type.Unknown());
 
 /** A reference to `TxnDescription` in the components of the OpenAPI document. */
 const nestedTxn = Type.Any({ $ref: "#/components/schemas/Txn" });
-const OperationDescription = Type.Union([...Object.values(OPERATION_BODIES), nestedTxn]);
+export const OperationDescription = Type.Union([...Object.values(OPERATION_BODIES), nestedTxn]);
 export const TxnDescription = txnSchema(ConditionBody, OperationDescription, {
   examples: [
     {
@@ -175,6 +179,10 @@ const MovedKey = named("MovedKey", "A key that was moved, under its new name.", 
   from_encoding: encodingOf("from"),
   lookup: Type.Optional(KeyValueAnswer),
 });
+export const addedFields = {
+  id: Type.String({ description: "The ID of the job." }),
+  added: Type.Boolean({ description: "False if its `id` is in use, or is blocked by `once`." }),
+};
 const OPERATION_RESULTS = {
   set: responseObject(
     { key: Key, key_encoding: KeyEncoding, version: Count },
@@ -204,6 +212,11 @@ const OPERATION_RESULTS = {
     { moved: Type.Array(MovedKey), next: OrNull(Type.String()), next_encoding: encodingOf("next") },
     "The result of `move`. `next` is the first key that it did not examine, or null.",
   ),
+  add_job: responseObject(addedFields, "The result of `add_job`."),
+  cancel_job: responseObject(
+    { changed: Type.Boolean() },
+    "The result of `cancel_job` or `reschedule_job`. It is false if no such job was found.",
+  ),
   txn: responseObject(
     {
       succeeded: Type.Boolean(),
@@ -211,7 +224,7 @@ const OPERATION_RESULTS = {
     },
     "The result of a nested transaction.",
   ),
-} satisfies Record<Exclude<OperationName, "delete_prefix"> | "txn", TSchema>;
+} satisfies Record<Exclude<OperationName, "delete_prefix" | "reschedule_job"> | "txn", TSchema>;
 const OperationAnswer = Type.Union(Object.values(OPERATION_RESULTS), {
   [TYPE_NAME]: "OperationAnswer",
   description: "The result of an operation. Only the fields of its kind are present.",

@@ -38,7 +38,7 @@ interface QueuedEvent {
 }
 
 interface Recipient {
-  watch: Watch | null;
+  watch: Pick<Watch, "cancel" | "resume"> | null;
   /** The `order` of its latest event. A later one must not be merged into an earlier position. */
   lastOrder: number;
   lastBytes: number;
@@ -93,7 +93,7 @@ export class SharedStream {
   }
 
   /** Confirms that a subscription has started. The stream pauses and cancels its `watch`. */
-  attach(index: number, watch: Watch): void {
+  attach(index: number, watch: Pick<Watch, "cancel" | "resume">): void {
     const recipient = this.#recipients.get(index);
     if (recipient === undefined) {
       watch.cancel();
@@ -140,6 +140,11 @@ export class SharedStream {
     this.#paused.delete(recipient);
     recipient.watch?.cancel();
     this.#enqueue(index, recipient, bytes);
+  }
+
+  /** Like `end`, for an event of any size. Beyond the limit, the client must subscribe again. */
+  finish(index: number, bytes: Uint8Array): void {
+    this.end(index, this.#queuedBytes > SHARED_STREAM_BYTES_MAX ? OVERFLOW : bytes);
   }
 
   #findQueued({ lastOrder }: Recipient, bytes: Uint8Array): QueuedEvent | undefined {

@@ -2,6 +2,8 @@
 import { Type } from "@sinclair/typebox";
 import { DURATION_PATTERN } from "../../../base/durations";
 import { SUBSCRIPTIONS_MAX } from "../../../model/limits";
+import { JobId, QueueName } from "../keys/job-operations";
+import { HeldMax, WorkerId } from "../queues/request-schemas";
 import { TIMEOUT_RULE, WAIT_RULE } from "../request-schemas";
 import { Encoding, Lease, noExtraProperties } from "../schemas";
 
@@ -41,6 +43,21 @@ export const LockSubscription = Type.Object(
     timeout,
   },
   { ...noExtraProperties, description: "Waits for a lock, or campaigns in an election." },
+);
+
+// The TypeScript client's job queue. These are not promised to other programs.
+export const WorkerSubscription = Type.Object(
+  { worker: WorkerId, queue: QueueName, max: HeldMax, timeout },
+  noExtraProperties,
+);
+export const JobSubscription = Type.Object(
+  {
+    job: JobId,
+    queue: QueueName,
+    revision: optionalRevision("The `revision` of the job."),
+    timeout,
+  },
+  noExtraProperties,
 );
 
 export const StreamBody = Type.Object(

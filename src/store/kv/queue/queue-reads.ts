@@ -1,0 +1,188 @@
+/** Reads the counts, the workers and the oldest job of queues. The cost does not grow with a backlog. */
+import type { Sliced } from "../../../base/sliced";
+import { textOfKey } from "../../../model/key";
+import {
+  isWorkerId,
+  pausedKey,
+  queueKey,
+  type StateFolder,
+  splitState,
+  type WaitingFolder,
+} from "../../../model/queue/keys";
+import { timeOf } from "../../../model/queue/positions";
+import {
+  type QueueInfo,
+  type QueuePage,
+  WORKERS_LISTED_MAX,
+  type WorkerInfo,
+} from "../../../model/queue/requests";
+import { type KeySpan, spanOfPrefix } from "../../../model/txn";
+import type { Key } from "../../../model/types";
+import type { ReadView } from "../read-view";
+import { countKeys } from "../reads";
+import type { Located } from "./job-reads";
+import { isWorkerKey } from "./job-states";
+import { QueueView } from "./queue-view";
+
+/** After this many jobs in a row, the rest of a folder is taken to be jobs too. */
+const SAMPLE_JOBS = 128;
+/** The size of a queue and of a worker in a response, apart from their names. */
+const QUEUE_BYTES = 192;
+const WORKER_BYTES = 128;
+
+export interface QueuePageOptions {
+  readonly wallMs: number;
+  readonly countsOnly: boolean;
+  /** Whether a queue without jobs, workers and a pause is omitted. */
+  readonly omitsEmpty: boolean;
+  /** Whether further names follow those that are given. */
+  readonly hasMore: boolean;
+}
+
+export function* findQueuePage(
+  view: ReadView,
+  names: readonly Key[],
+  options: QueuePageOptions,
+): Sliced<Located<QueuePage>> {
+  const queues: QueueInfo[] = [];
+  let workers = 0;
+  let byteLength = 0;
+  let read = 0;
+  for (const name of names) {
+    if (workers >= WORKERS_LISTED_MAX) break;
+    const queue = new QueueView(view, name);
+    const info = yield* readQueue(queue, options);
+    read++;
+    if (options.omitsEmpty && (yield* isEmpty(queue, info))) continue;
+    queues.push(info);
+    workers += info.claims?.workers.length ?? 0;
+    byteLength += QUEUE_BYTES + name.length;
+  }
+  const next = options.hasMore || read < names.length ? (names[read - 1] ?? null) : null;
+  return { byteLength: byteLength + workers * WORKER_BYTES, load: () => ({ queues, next }) };
+}
+
+function* isEmpty(queue: QueueView, { counts, isPaused }: QueueInfo): Sliced<boolean> {
+  if (isPaused || Object.values(counts).some((count) => count > 0)) return false;
+  return (yield* findLiveWorkers(queue, 1)).length === 0;
+}
+
+function* readQueue(queue: QueueView, { countsOnly, wallMs }: QueuePageOptions): Sliced<QueueInfo> {
+  const { at, view } = queue;
+  const counts = {
+    ready: yield* countKeys(view.state, queue.spanOf("ready"), at),
+    delayed: yield* countKeys(view.state, queue.spanOf("delayed"), at),
+    active: yield* countJobs(queue, "active"),
+    dead: yield* countJobs(queue, "dead"),
+  };
+  return {
+    queue: queue.queue,
+    isPaused: queue.item(pausedKey(queue.queue)) !== null,
+    counts,
+    waitingSinceMs: yield* findWaitingSince(queue, wallMs),
+    claims: countsOnly ? null : yield* readClaims(queue),
+  };
+}
+
+/**
+ * The index counts the keys of a folder. `active` and `dead` can also contain other keys, such as
+ * those of a queue `NAME/dead`. Their names sort before or after the jobs, so this reads from each
+ * end until it sees only jobs, and subtracts the others (x):
+ *
+ *     x x job job job ...not read... job job job x
+ */
+function* countJobs(queue: QueueView, folder: "active" | "dead"): Sliced<number> {
+  const span = queue.spanOf(folder);
+  let unread = yield* countKeys(queue.view.state, span, queue.at);
+  let count = unread;
+  for (const isDescending of [false, true]) {
+    let jobsInRow = 0;
+    for (const key of unread > 0 ? queue.keys(span, { isDescending }) : []) {
+      yield 2;
+      if (queue.item(key) === null) continue;
+      const isJob = ownerOf(queue, folder, key) !== null;
+      jobsInRow = isJob ? jobsInRow + 1 : 0;
+      if (!isJob) count--;
+      if (--unread === 0 || jobsInRow === SAMPLE_JOBS) break;
+    }
+  }
+  return count;
+}
+
+/** Returns the worker or position in a state key whose job exists, without reading its value. */
+function ownerOf(queue: QueueView, folder: StateFolder, key: Key): string | null {
+  const [part = null, id] =
+    splitState(folder, key.slice(queueKey(queue.queue, folder).length)) ?? [];
+  return id !== undefined && queue.addedAt(id as Key) > 0 ? part : null;
+}
+
+/** Returns when the oldest job that waits for a worker was added or became due. */
+function* findWaitingSince(queue: QueueView, wallMs: number): Sliced<number | null> {
+  const delayed = yield* findFirstPosition(queue, "delayed", "0");
+  let sinceMs = delayed !== null && timeOf(delayed) <= wallMs ? timeOf(delayed) : null;
+  let first = yield* findFirstPosition(queue, "ready", "0");
+  while (first !== null) {
+    sinceMs = Math.min(sinceMs ?? wallMs, timeOf(first));
+    // A colon follows all digits, so this skips the other jobs with that priority.
+    first = yield* findFirstPosition(queue, "ready", `${first.slice(0, 2)}:`);
+  }
+  return sinceMs;
+}
+
+function* findFirstPosition(
+  queue: QueueView,
+  folder: WaitingFolder,
+  start: string,
+): Sliced<string | null> {
+  const span = { ...queue.spanOf(folder), key: queueKey(queue.queue, folder, start) };
+  for (const key of queue.keys(span)) {
+    const position = queue.item(key) && ownerOf(queue, folder, key);
+    if (position !== null) return position;
+    yield 1;
+  }
+  return null;
+}
+
+/** Lists the live workers, and the dead ones that still have claims. */
+function* readClaims(queue: QueueView): Sliced<NonNullable<QueueInfo["claims"]>> {
+  const alive = yield* findLiveWorkers(queue, WORKERS_LISTED_MAX);
+  const workers = new Map(alive.map((id) => [id, { active: 0, isAlive: true }]));
+  let orphaned = 0;
+  for (let rest: KeySpan | null = queue.spanOf("active"); rest !== null;) {
+    const id: Key | null = yield* findNextClaimant(queue, rest);
+    if (id === null) break;
+    const claims = spanOfPrefix(queueKey(queue.queue, "active", `${id}/`));
+    const active = yield* countKeys(queue.view.state, claims, queue.at);
+    const isAlive = queue.item(queueKey(queue.queue, "workers", id)) !== null;
+    if (!isAlive) orphaned += active;
+    if (workers.has(id) || workers.size < WORKERS_LISTED_MAX) workers.set(id, { active, isAlive });
+    rest = { key: claims.end, end: rest.end };
+  }
+  const listed: WorkerInfo[] = [];
+  for (const [id, counts] of workers) {
+    listed.push({ id, ...counts, ...queue.processOf(id) });
+    yield 1;
+  }
+  return { orphaned, workers: listed };
+}
+
+function* findNextClaimant(queue: QueueView, span: KeySpan): Sliced<Key | null> {
+  for (const key of queue.keys(span)) {
+    yield 2;
+    const worker = queue.stateAt("active", key)?.part;
+    if (worker !== undefined) return worker as Key;
+  }
+  return null;
+}
+
+function* findLiveWorkers(queue: QueueView, limit: number): Sliced<Key[]> {
+  const prefix = queueKey(queue.queue, "workers");
+  const ids: Key[] = [];
+  for (const key of queue.keys(spanOfPrefix(prefix))) {
+    const id = key.slice(prefix.length) as Key;
+    const isWorker = isWorkerId(id) && textOfKey(id) !== null && isWorkerKey(queue.item(key));
+    if (isWorker && ids.push(id) === limit) break;
+    yield 1;
+  }
+  return ids;
+}
