@@ -13,8 +13,6 @@ import { findBackups, nextBackup } from "../src/actors/backups/backup-names";
 import { decode, encode } from "../src/api/etcd/protocol/binary";
 import { issueSession, readSession } from "../src/api/service/auth/session-tokens";
 import type { Client } from "../src/client";
-import { POSITION } from "../src/client/queue/positions";
-import { type QueueClient, QueueStore } from "../src/client/queue/store";
 import { encodeCommandWithAccount } from "../src/codec/commands";
 import { decodeEntries, decodeEntryAccount, encodeEntry } from "../src/codec/entries";
 import { decodePeerMessage, encodePeerMessage } from "../src/codec/messages";
@@ -329,17 +327,5 @@ describe("numbers that run out within hours", () => {
     const last = 2 ** 31 - 1;
     client.call(last, "KV/Put", put());
     expect(await client.frameNames()).toContain(`DATA ${last}`);
-  });
-
-  test("a client's jobs stay in order when their nine-digit sequence restarts", () => {
-    let nowMs = WALL_MS;
-    const calls = { runtime: { wallMs: () => nowMs } };
-    const client = { calls, sequence: 10 ** 9 - 5, sequenceMs: 0 } as QueueClient;
-    const store = new QueueStore(client, "queue");
-    const positions = Array.from({ length: 20 }, (_, count) => {
-      if (count % 10 === 2) nowMs++;
-      return store.enqueue("job", 0).set.split("/")[2] ?? "";
-    });
-    expect(positions.filter((position) => POSITION.test(position)).sort()).toEqual(positions);
   });
 });

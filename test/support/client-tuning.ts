@@ -2,10 +2,9 @@
 import type { Client } from "../../src/client";
 import type { Calls } from "../../src/client/calls/calls";
 import type { Sessions, SessionTuning } from "../../src/client/calls/sessions";
-import type { QueueClient } from "../../src/client/queue/store";
 
 const sharedOf = (client: Client) =>
-  Reflect.get(client, "shared") as { calls: Calls; sessions: Sessions; queueClient: QueueClient };
+  Reflect.get(client, "shared") as { calls: Calls; sessions: Sessions };
 
 /** Occupies the client's one dedicated stream, so that even a lone watch or lock wait is shared. */
 export function shareAllStreams(client: Client): Client {
@@ -18,12 +17,6 @@ export function streamEarly(client: Client): Client {
   const { streams } = Reflect.get(sharedOf(client).calls, "senders").batches.current;
   if (streams) streams.requestsBeforeOpening = 0;
   return client;
-}
-
-/** Lets the client's queue workers behave as in a long backlog, from their first exchange on. */
-export function busyEarly(client: Client): Client {
-  Object.assign(sharedOf(client).queueClient.tuning, { busyExchanges: 1, shortExchanges: 1 });
-  return streamEarly(client);
 }
 
 /** Makes the node decline the client's streamed gets of values above `bytes`. */

@@ -84,6 +84,11 @@ export class Sessions {
     this.repeats = new Repeats(calls.runtime);
   }
 
+  /** Whether the next write probably gets the key of a session. */
+  get hasFreeSlot(): boolean {
+    return [...this.sessions].some(hasFreeSlot);
+  }
+
   /**
    * Runs a write exactly once, with the caller's idempotency key if there is one. A transaction
    * that only reads usually bypasses the log, so it does not keep its session alive.

@@ -5,16 +5,13 @@
  * `users/ann`. One permission thus covers both. But a job is not a user, so a listing returns only
  * `ann`, unless its prefix is `mail/` or longer.
  */
-import { QUEUE_FOLDERS } from "../../model/queue-exchange";
+import { FOLDER, QUEUE_FOLDERS } from "../../model/queue/keys";
 import type { PageOptions } from "../arguments/options";
 import type { Calls } from "../calls/calls";
 import { isClientError } from "../model/errors";
 import type { ListPage } from "../model/results";
 import { readPage } from "./pages";
 import { COUNT_ONLY } from "./revision-reader";
-
-/** Matches the slash after the name of a queue. Its group is the folder. */
-export const FOLDER = new RegExp(`/(?=(${QUEUE_FOLDERS.join("|")})/)`, "g");
 
 /** The queues that were opened through the namespaces of one client. All keys are full keys. */
 export class QueueKeys {

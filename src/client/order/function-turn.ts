@@ -154,17 +154,13 @@ export class FunctionTurn extends Turn implements Caller {
     return unsentError("conflict", `${detail}; nothing was written`, true);
   }
 
-  /**
-   * Calls the function. It cannot be stopped, so it is abandoned at the deadline. A function of the
-   * client itself awaits only its reads, so it always keeps its precedence.
-   */
-  async run<Result>(work: () => Result | Promise<Result>, isInternal = false): Promise<Result> {
+  /** Calls the function. It cannot be stopped, so it is abandoned at the deadline. */
+  async run<Result>(work: () => Result | Promise<Result>): Promise<Result> {
     const { runtime } = this.order.calls;
     const call = () =>
       waitForCaller(runtime, this.deadline, Promise.resolve(work()), "the function");
     this.isDecided = false;
     this.reads = null;
-    if (isInternal) return call();
     const slowAtMs = runtime.nowMs() + FUNCTION_TURN_MS_MAX;
     this.isCalled = true;
     this.startTimer();
@@ -233,8 +229,7 @@ export class FunctionTurn extends Turn implements Caller {
 
   private findEarlierWrite(accesses: readonly Access[]): Turn | undefined {
     for (const access of accesses) {
-      const writes = this.order.writesFor(access);
-      const blocker = writes.find(access, (list) =>
+      const blocker = this.order.writes.find(access, (list) =>
         list.findBefore(this, (earlier) => earlier.blocks(this)),
       );
       if (blocker !== undefined) return blocker;

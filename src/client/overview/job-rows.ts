@@ -1,8 +1,8 @@
 /** Reads jobs and their values separately, for a table that must not load large values. */
 import type { Client } from "../client";
 import type { KeyValue } from "../model/responses";
-import type { JobStatus } from "../queue/inspect";
-import { readJobPage } from "../queue/listing";
+import { type JobStatus, readJobPage } from "../queue/reads";
+import { queueKey } from "../../model/queue/keys";
 import type { JobPageOptions } from "../queue/options";
 
 export type JobRow = Omit<JobStatus, "value">;
@@ -13,7 +13,7 @@ export const readRowPage = (
   name: string,
   options: JobPageOptions,
 ): Promise<{ readonly items: readonly JobRow[]; readonly next_cursor: string | null }> =>
-  readJobPage(client.queue(name).store, options, { withValues: false });
+  readJobPage(client.queue(name).ref, { ...options, keysOnly: true });
 
 /** Returns the values in the order of `jobs`, with null for a job that is gone or was replaced. */
 export async function readJobValues(
@@ -21,7 +21,6 @@ export async function readJobValues(
   name: string,
   jobs: readonly JobRow[],
 ): Promise<(KeyValue | null)[]> {
-  const { store } = client.queue(name);
-  const items = await client.getMany(jobs.map(({ id }) => store.key("jobs", id)));
+  const items = await client.getMany(jobs.map(({ id }) => queueKey(name, "jobs", id)));
   return items.map((item, at) => (item?.create_revision === jobs[at]?.revision ? item : null));
 }

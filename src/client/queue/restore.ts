@@ -1,7 +1,7 @@
 /**
  * Finds the jobs of queues among the keys that `import` and `rollback` write, and restores them.
  *
- * A job consists of a value and a state key (`store.ts`). A worker drops a state that has no
+ * A job consists of a value and a state key (`model/queue/keys.ts`). A worker drops a state that has no
  * value, and runs a job twice if it has two states. So both commands write the keys of a job in one
  * transaction, and only if the job has not changed since they read it.
  *
@@ -12,12 +12,11 @@
  */
 
 import { TXN_OPERATIONS_MAX } from "../../model/limits";
-import { queueKey } from "../../model/queue-exchange";
+import { parseFailure } from "../../model/queue/failures";
+import { FOLDER, queueKey, STATE_FOLDERS, type StateFolder, splitState } from "../../model/queue/keys";
+import { firstReadyPosition, isPriority, readyPosition, timeOf } from "../../model/queue/positions";
 import { KEPT_JOBS_FOLDER } from "../../model/usage";
-import { FOLDER } from "../keys/queue-keys";
 import type { Operation, Txn } from "../keys/txn";
-import { formatPosition, priorityIn, readyPosition, timeOf } from "./positions";
-import { isStateValue, STATE_FOLDERS, type StateFolder, splitState, stateOf } from "./store";
 
 /** A job takes up to four operations: a nested transaction, its value, and two state keys. */
 export const BATCH_JOBS_MAX = TXN_OPERATIONS_MAX / 4;
@@ -35,6 +34,8 @@ interface StateKey {
 
 /** Whether `key` can belong to a queue of any name. */
 export const mayBeInQueue = (key: string): boolean => key.search(FOLDER) > 0;
+
+export const isPausedKey = (key: string): boolean => key.endsWith("/workers/~/paused");
 
 export const isResultKey = (key: string): boolean => key.includes(KEPT_JOBS_FOLDER);
 
@@ -60,12 +61,26 @@ export function parseStateKey(key: string): StateKey[] {
   });
 }
 
+/** Whether a state key in `folder` can have this value. */
+const isStateValue = (folder: StateFolder, value: unknown): boolean =>
+  Number.isSafeInteger(Object(value).attempts) &&
+  (folder !== "dead" || parseFailure(value) !== null);
+
+/** Returns the priority in the value of a claim, which has no position. */
+function priorityIn(claim: unknown): number {
+  const { priority } = Object(claim);
+  return isPriority(priority) ? priority : 0;
+}
+
+const CLAIM_FIELDS = ["attempts", "suspect", "priority"];
+
 /** Returns the state that makes a claimed job ready again. The attempt does not count. */
 export function releasedState({ id, queue }: StateKey, claim: unknown, claimedFrom: string) {
   const { attempts, suspect } = Object(claim);
   const position = readyPosition(claimedFrom);
   const key = queueKey(queue, "ready", `${position}/${id}`);
-  return { key, position, value: stateOf(Math.max(0, attempts - 1), suspect === true) };
+  const value = { attempts: Math.max(0, attempts - 1), ...(suspect === true && { suspect }) };
+  return { key, position, value };
 }
 
 export type ReleasedState = ReturnType<typeof releasedState>;
@@ -75,7 +90,7 @@ export type ReleasedStates = ReadonlyMap<string, ReleasedState>;
 /** Like `isStateValue`, but refuses a claim with fields that `releasedState` would lose. */
 const isRestorableState = (folder: StateFolder, value: unknown): boolean =>
   isStateValue(folder, value) &&
-  (folder !== "active" || Object.keys(Object(value)).every((name) => name in stateOf(0, true, 1)));
+  (folder !== "active" || Object.keys(Object(value)).every((name) => CLAIM_FIELDS.includes(name)));
 
 /** `key` is null if it is binary, and `value` is absent if it was not read. */
 interface KeyItem {
@@ -148,7 +163,7 @@ export function restoreStates<Item extends KeyItem>(
     firstMsByQueue.set(queue, Math.min(firstMsOf(queue), timeOf(position)));
   }
   const frontOf = ({ item, queue }: JobState<Item>): string =>
-    formatPosition(Math.max(0, firstMsOf(queue) - 1), 0, priorityIn(item.value));
+    firstReadyPosition(priorityIn(item.value), firstMsOf(queue) - 1);
   const release = (state: JobState<Item>) =>
     prioritized.get(state.key) ?? releasedState(state, state.item.value, frontOf(state));
   const positionOf = ({ released, state }: RestoredState<Item>): string => {

@@ -1,22 +1,16 @@
-/**
- * The records of completed jobs. A worker with `keepMs` writes one in the transaction that
- * completes the job, so the claim fences it. A record is not a state: a job with the same ID takes
- * precedence.
- */
-import { fromBase64, toBase64 } from "../../base/bytes";
-import { messageOf } from "../../base/thrown";
-import { isBytes, parseValue, storable } from "../arguments/storable";
+/** Waits for the end of a job, with a subscription that the node ends after its result. */
+import { fromBase64 } from "../../base/bytes";
+import type { Failure } from "../../model/queue/failures";
 import type { CallOptions } from "../http/call";
 import { unsentError } from "../http/error-mapping";
 import { anySignal } from "../http/signals";
-import { RevisionReader } from "../keys/revision-reader";
-import { watch } from "../keys/watch";
-import { BalsaError, isClientError } from "../model/errors";
+import { jobAccess } from "../keys/job-operations";
+import { BalsaError } from "../model/errors";
 import { TIMER_MS_MAX } from "../model/limits";
+import type { JobAnswer, ResultEvent } from "../model/responses";
 import type { StoredValue } from "../model/values";
-import { keyAccess } from "../order/call-index";
-import { type Failure, parseFailure } from "./dead-letter";
-import type { QueueStore } from "./store";
+import { failureOf, withoutUndefined } from "./reads";
+import { type QueueRef, subscribe } from "./requests";
 
 /** How a job has ended. */
 export type JobResult<Result = StoredValue> = { readonly id: string; readonly attempts: number } & (
@@ -31,54 +25,20 @@ export type JobResult<Result = StoredValue> = { readonly id: string; readonly at
   | ({ readonly state: "dead" } & Failure)
 );
 
-/** What a completion keeps of its job. */
-export interface Kept {
-  readonly ttlMs: number;
-  /** The result, or why it is missing. Null keeps nothing, but deletes an earlier job's record. */
-  readonly fields: object | null;
-  /** A large result is sent alone, so that its refusal affects no other job. */
-  readonly isLarge?: boolean;
-}
-
-const LARGE_RESULT_LENGTH = 64 * 1024;
-const RESULT_ERROR_LENGTH_MAX = 200;
-
-/** The work is done, so a result that cannot be stored must not make the job run again. */
-export function keep(returned: unknown, ttlMs: number): Kept {
-  if (returned === undefined) return { ttlMs, fields: {} };
-  try {
-    const result = parseValue(storable(returned));
-    const fields = isBytes(result) ? { result: toBase64(result), encoding: "base64" } : { result };
-    return { ttlMs, fields, isLarge: JSON.stringify(fields).length > LARGE_RESULT_LENGTH };
-  } catch (error) {
-    const resultError = messageOf(error).slice(0, RESULT_ERROR_LENGTH_MAX).toWellFormed();
-    return { ttlMs, fields: { resultError } };
-  }
-}
-
-/** After a node has refused a completion, gives up its result, then its record, then the rest. */
-export function keepLess({ fields, ttlMs }: Kept, refusal: string): Kept | undefined {
-  if (fields === null) return undefined;
-  return { ttlMs, fields: "result" in fields ? { resultError: refusal } : null };
-}
-
 /** Waits until a job is completed, dead or gone. */
 export async function waitForResult(
-  store: QueueStore,
+  queue: QueueRef,
   id: string,
   { signal, timeoutMs = Number.POSITIVE_INFINITY }: CallOptions,
 ): Promise<JobResult | null> {
-  const { runtime } = store.client.calls;
+  const { runtime } = queue.calls;
   const ended = new AbortController();
   const stop = anySignal(runtime, ended.signal, signal);
   const cancelTimer =
     timeoutMs > TIMER_MS_MAX ? null : runtime.after(timeoutMs, () => ended.abort());
-  const wait = new ResultWait(store, id, stop);
   try {
-    while (!stop.aborted) {
-      const end = await wait.readAndWatch();
-      if (end !== undefined) return end;
-    }
+    const job = await followJob(queue, id, stop);
+    if (job !== undefined) return job && toJobResult(job);
   } catch (error) {
     if (!stop.aborted) throw error;
   } finally {
@@ -86,71 +46,50 @@ export async function waitForResult(
     ended.abort();
   }
   const code = signal?.aborted ? "aborted" : "no_answer";
-  const detail = `the job ${id} of the queue ${store.name} has not ended yet`;
+  const detail = `the job ${id} of the queue ${queue.name} has not ended yet`;
   throw new BalsaError(code, {
     ...unsentError(code, detail, !signal?.aborted).facts,
     outcome: null,
   });
 }
 
-class ResultWait {
-  private readonly keys: readonly [job: string, dead: string, done: string];
-  /** The revision at which the awaited job was added, or 0 until it has been seen. */
-  private addedAt = 0;
-
-  constructor(
-    private readonly store: QueueStore,
-    private readonly id: string,
-    private readonly signal: AbortSignal,
-  ) {
-    this.keys = [store.key("jobs", id), store.key("dead", id), store.sideKey("done", id)];
-  }
-
-  /** Returns undefined if the watch has stopped before the job's end. */
-  async readAndWatch(): Promise<JobResult | null | undefined> {
-    const { id, keys, signal } = this;
-    const { calls, keyCalls } = this.store.client;
-    const reader = new RevisionReader(calls, { signal });
-    const read = () => reader.getMany(keys);
-    const [job, dead, done] = await keyCalls.read([keyAccess(keys[0])], { signal }, read);
-    // A record from before the awaited job, and a job from after it, have only the same ID.
-    if (!job || (this.addedAt > 0 && job.create_revision !== this.addedAt)) {
-      return done && done.mod_revision > this.addedAt ? parseRecord(id, done.value) : null;
-    }
-    this.addedAt = job.create_revision;
-    const letter = dead && dead.mod_revision >= this.addedAt ? parseLetter(id, dead.value) : null;
-    return letter ?? this.watchAfter(reader);
-  }
-
-  /** Takes the end from the changes, because a later read could miss it. */
-  private async watchAfter({ clusterId, revision = 0 }: RevisionReader) {
-    const { id, keys, signal, store } = this;
-    const options = { key: keys, from: revision + 1, signal };
-    try {
-      for await (const { events } of watch(store.client.calls.fork(), options, clusterId)) {
-        const [job, dead, done] = keys.map((key) => events.find((event) => event.key === key));
-        if (job?.type === "delete")
-          return done?.type === "set" ? parseRecord(id, done.value) : null;
-        const letter = dead?.type === "set" && parseLetter(id, dead.value);
-        if (letter) return letter;
-      }
-    } catch (error) {
-      if (!isClientError(error, "compacted")) throw error;
+/** Returns undefined if the signal is aborted first. */
+async function followJob(
+  queue: QueueRef,
+  id: string,
+  signal: AbortSignal,
+): Promise<JobAnswer | null | undefined> {
+  const { calls, keyCalls, name } = queue;
+  /** With it, a new subscription does not mistake a later job with this ID for the awaited one. */
+  let revision: number | undefined;
+  const events = subscribe(queue, { signal, fields: () => ({ job: id, revision }) });
+  const readNext = async () => {
+    let next = await events.next();
+    while (next.value?.event === "progress") next = await events.next();
+    return next.value;
+  };
+  try {
+    // The call keeps its turn only until the node has found the job.
+    let event = await keyCalls.read([jobAccess(name, id)], { signal }, readNext);
+    for (; event; event = await readNext()) {
+      const payload = Object(calls.readJson(event.data));
+      if (event.event === "result") return (payload as ResultEvent).job;
+      revision ??= payload.revision;
     }
     return undefined;
+  } finally {
+    await events.return();
   }
 }
 
-function parseLetter(id: string, value: unknown): JobResult | null {
-  const failure = parseFailure(value);
-  return failure && { id, state: "dead", attempts: Object(value).attempts, ...failure };
+function toJobResult(job: JobAnswer): JobResult {
+  const { attempts, completed_at_ms: completedAtMs, id, state } = job;
+  const outcome = { completedAtMs, ...resultOf(job), ...failureOf(job) };
+  return withoutUndefined({ id, state, attempts, ...outcome }) as JobResult;
 }
 
-function parseRecord(id: string, value: unknown): JobResult {
-  const { encoding, ...fields } = Object(value);
-  if (!encoding) return { ...fields, id, state: "completed" };
-  const { result: text, ...rest } = fields;
-  const result = typeof text === "string" ? fromBase64(text) : null;
-  const outcome = result === null ? { resultError: "its record is not valid base64" } : { result };
-  return { ...rest, ...outcome, id, state: "completed" };
+function resultOf(job: JobAnswer): { readonly result?: unknown; readonly resultError?: unknown } {
+  if (!("encoding" in job)) return { result: job.result, resultError: job.result_error };
+  const result = fromBase64(String(job.result));
+  return result === null ? { resultError: "its record is not valid base64" } : { result };
 }

@@ -18,9 +18,11 @@ const LEAN_ERROR_LENGTH_MAX = 20;
 /** The space for the attempts and the time, which the state machine adds to a record. */
 const RECORD_HEAD_BYTES = 96;
 
+export const DEATH_MESSAGE = "the worker died or lost its lease while running the job";
+
 const DEATH: Ending = {
   outcome: "failed",
-  error: { error: "the worker died or lost its lease while running the job", name: "Error" },
+  error: { error: DEATH_MESSAGE, name: "Error" },
   delayMs: null,
   isFinal: false,
 };

@@ -6,7 +6,7 @@
  * there has the priority.
  */
 import { isClientError, type KeyValue } from "../../client/index";
-import { priorityOf } from "../../client/queue/positions";
+import { priorityOf } from "../../model/queue/positions";
 import {
   asStates,
   type JobState,
@@ -14,8 +14,7 @@ import {
   type ReleasedStates,
   releasedState,
 } from "../../client/queue/restore";
-import { splitState } from "../../client/queue/store";
-import { queueKey } from "../../model/queue-exchange";
+import { queueKey, splitState } from "../../model/queue/keys";
 import type { Context } from "./context";
 
 /** One transaction claims fewer jobs than this. */

@@ -1,12 +1,11 @@
 /** Shell completion for keys, queues, jobs, leases and node IDs, which queries the cluster. */
 import type { Client } from "../../client/index";
 import { findQueues } from "../../client/overview/find-queues";
+import { queueKey } from "../../model/queue/keys";
 
 /** The timeout of a completion query. */
 const TIMEOUT_MS = 500;
 const NAMES_MAX = 100;
-/** How many keys the search for queues reads. */
-const SEARCHED_KEYS_MAX = 3_000;
 /** Only these names are offered, because a shell would execute `$(…)` in a key. */
 const SAFE = /^[\w./@+,-]+$/;
 /** Directives that control whether the shell falls back to file names. */
@@ -52,13 +51,13 @@ async function readNames(
   };
   if (TAKE_KEY.test(command)) return readKeys(typed);
   if (TAKE_QUEUE.test(command)) {
-    const search = { ...options, prefix: typed, keysMax: SEARCHED_KEYS_MAX };
-    return (await findQueues(client, search)).names;
+    const queues = await findQueues(client, { ...options, prefix: typed, countsOnly: true });
+    return queues.map(({ name }) => name);
   }
   const [, action, queue] = TAKE_JOB.exec(command) ?? [];
   if (queue !== undefined) {
     const isDead = action === "retry" || action === "remove";
-    const folder = client.queue(queue).store.key(isDead ? "dead" : "jobs");
+    const folder = queueKey(queue, isDead ? "dead" : "jobs");
     return (await readKeys(folder + typed)).map((key) => key.slice(folder.length));
   }
   if (TAKE_LEASE.test(command)) {

@@ -1,9 +1,5 @@
 /** Bugs in the calls that add, find and change the jobs of a queue. */
 import { TransactionState } from "../../../src/client/keys/transact-state";
-import { Adder } from "../../../src/client/queue/jobs";
-import type { Receipt } from "../../../src/client/queue/receipt";
-import { StateSearch } from "../../../src/client/queue/search";
-import { TransactionQueue } from "../../../src/client/queue/transaction-queue";
 import { JOB_EDITS } from "../check-names";
 import { type Mutant, replace } from "./mutant";
 import type { Script } from "./script";
@@ -20,7 +16,7 @@ export const editingJobs: Script = {
 };
 
 /** The queue is deleted again and again, also between a lost response and its repeat. */
-const deletingQueue: Script = {
+export const deletingQueue: Script = {
   seedsMax: 10,
   play(stage) {
     const { cluster, programs } = stage.run;
@@ -72,39 +68,6 @@ export const jobEditMutants: readonly Mutant[] = [
       "A change of a job commits although a worker has moved the job meanwhile.",
     ],
     [TransactionState.prototype, "expect"],
-    () => {},
-  ),
-  mutant(
-    ["job-search-omits-running", "The search for a job omits the running ones."],
-    [StateSearch.prototype, "check"],
-    (proceed) => {
-      const found = proceed();
-      return Object(found).folder === "active" ? null : found;
-    },
-  ),
-  mutant(
-    ["add-many-drops-jobs", "addMany drops the other jobs of a transaction in which one exists."],
-    [Adder.prototype, "send"],
-    async (proceed) => {
-      await proceed();
-      return [];
-    },
-  ),
-  mutant(
-    ["shared-add-ignores-marker", "The repeat of a shared add sends its job without the marker."],
-    [Adder.prototype, "continueShared"],
-    async () => {},
-  ),
-  mutant(
-    ["shared-add-trusts-marker", "The repeat of a shared add misses that its marker was deleted."],
-    [Adder.prototype, "continueShared"],
-    (proceed, receipt: Receipt, options) =>
-      proceed({ ...receipt, key: receipt.key.replace("+", "+other-") }, options),
-    deletingQueue,
-  ),
-  mutant(
-    ["edited-job-keeps-state", "A job that is rescheduled or canceled keeps its old state."],
-    [TransactionQueue.prototype, "leaveState"],
     () => {},
   ),
 ];

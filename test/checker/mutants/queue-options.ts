@@ -1,11 +1,10 @@
 /** Bugs in the pause, the priorities, the results and the repeats of a job queue. */
 
-import type { Operation, Txn } from "../../../src/client/keys/txn";
 import { Queue } from "../../../src/client/queue/queue";
 import { QUEUE_SAFETY } from "../check-names";
 import type { JobPlan } from "../workloads/queue-producers";
 import { type Mutant, replace } from "./mutant";
-import { editing, revokeUnnoticed, workerHosts } from "./queues";
+import { workerHosts } from "./queues";
 import type { Script, Stage } from "./script";
 
 const JOB = { pauseMs: 300, delayMs: 0, workMs: 0, outcomes: ["succeed", "succeed"] } as const;
@@ -28,24 +27,11 @@ const keeping = (plans: readonly Partial<JobPlan>[], fault = (_: Stage) => {}): 
 });
 
 /** The worker hears nothing, not even of a pause, until its first job has ended. */
-function stallWatch(stage: Stage): void {
+export function stallWatch(stage: Stage): void {
   for (const node of stage.kit.nodes) workerHosts(stage)[0]?.cut(node, ["toClient"]);
   stage.run.cluster.run(700);
   workerHosts(stage)[0]?.heal();
 }
-
-const isSideKey = (step: Operation, kind: string) =>
-  "set" in step && step.set.includes(`/~${kind}/`);
-
-/** A mutant that changes the transaction of every exchange. */
-const exchanging = (id: string, bug: string, script: Script, edit: (txn: Txn) => Txn): Mutant => ({
-  id,
-  bug,
-  source: "ours",
-  caughtBy: [QUEUE_SAFETY],
-  patches: (countCall) => [editing("exchange", countCall, edit)],
-  script,
-});
 
 type Add = (this: Queue, value: unknown, options: object) => unknown;
 
@@ -75,38 +61,6 @@ const ignoring = (
 });
 
 export const queueOptionMutants: readonly Mutant[] = [
-  exchanging(
-    "job-claimed-during-pause",
-    "Only its watch stops a worker from claiming jobs during a pause.",
-    keeping([{ workMs: 500, companions: [0, 0] }, { queuePauseMs: 1500 }], stallWatch),
-    (txn) => ({ ...txn, if: txn.if?.filter(({ key }) => !key?.endsWith("/~/paused")) }),
-  ),
-  exchanging(
-    "result-outlives-fence",
-    "A worker stores its result although it has lost the claim.",
-    keeping([{ workMs: 200, awaitsResult: true }], revokeUnnoticed),
-    (txn) => ({ ...txn, else: txn.then?.filter((step) => isSideKey(step, "done")) }),
-  ),
-  exchanging(
-    "result-kept-for-good",
-    "The record of a completed job has no TTL.",
-    keeping([{}]),
-    (txn) => {
-      const lasting = (step: Operation) =>
-        isSideKey(step, "done") ? { ...step, ttlMs: undefined } : step;
-      return { ...txn, then: txn.then?.map(lasting) };
-    },
-  ),
-  exchanging(
-    "last-priority-first",
-    "A worker claims the jobs with priority 9 before the others.",
-    keeping([{ queuePauseMs: 300, companions: [9] }]),
-    (txn) => {
-      const skipping = (step: Operation) =>
-        "move" in step ? { ...step, start: `${step.move}09`, end: `${step.move}1` } : step;
-      return { ...txn, then: txn.then?.map(skipping) };
-    },
-  ),
   ignoring(
     "repeated-add-adds-again",
     "A repeat of `add` is a new call, so a completed job runs again.",

@@ -57,21 +57,11 @@ describe("the operation limit", () => {
     });
     expect(limits).toEqual([7, 128, 20, 128]);
   });
-
-  test("of a node that has refused applies to its endpoint for a minute", () => {
-    const { clock, support } = setUp();
-    support.recordHeader(header(6, 7));
-    support.recordTooLarge(100);
-    support.recordHeader(header(6));
-    expect(support.operationsMax).toBe(7);
-    clock.nowMs += 60_000;
-    expect(support.operationsMax).toBe(128);
-  });
 });
 
 test.each([true, false])("low limits cost refusals only unannounced (header: %p)", (hasHeader) => {
   using stage = startStage({ txnOperationsMax: 7, requestBytesMax: 4096 });
-  const { requests, settle, spawn, until } = stage;
+  const { settle, spawn, until } = stage;
   let refusals = 0;
   const intercept: Intercept = async (body, send, url) => {
     const response = await (hasHeader ? send() : unannounced(body, send, url));
@@ -87,9 +77,7 @@ test.each([true, false])("low limits cost refusals only unannounced (header: %p)
   const worker = settle(queue.work(() => done++, { concurrency: 20 }));
   until(() => done === 20);
   settle(worker.close());
-  const sent = (text: string) => requests.some((body) => body.includes(text));
   expect(refusals > 0).toBe(!hasHeader);
-  expect(sent('"lookup"')).toBe(true);
 });
 
 test("calls succeed behind a proxy that refuses some batches", () => {

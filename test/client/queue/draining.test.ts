@@ -1,7 +1,6 @@
-/** Busy workers save work in three ways, and none may change what their jobs experience. */
+/** Busy workers share batches, and keep the order of their jobs. */
 import { expect, test } from "bun:test";
-import { busyEarly } from "../../support/client-tuning";
-import { startStage } from "./queue-stage";
+import { type Intercept, startStage } from "./queue-stage";
 
 type Stage = ReturnType<typeof startStage>;
 const range = (length: number) => Array.from({ length }, (_, at) => at);
@@ -9,11 +8,11 @@ const count = ({ requests }: Stage, part: string) =>
   requests.filter((body) => body.includes(part)).length;
 
 /** Two workers of one client end their jobs at the same time, and so share batches. */
-function drainInBatches(stage: Stage, prefix: string) {
+function drainInBatches(stage: Stage, intercept?: Intercept, prefix = "") {
   const events: string[] = [];
   const onEvent = ({ type }) => events.push(type);
-  const { client, host } = stage.spawn({ batching: true, onEvent });
-  const queue = client.namespace(prefix).queue("q");
+  const { client, host } = stage.spawn({ batching: true, intercept, onEvent });
+  const queue = (prefix ? client.namespace(prefix) : client).queue("q");
   stage.settle(queue.addMany(range(24).map((value) => ({ value }))));
   const started: unknown[] = [];
   let waiting = Promise.withResolvers<void>();
@@ -31,25 +30,34 @@ function drainInBatches(stage: Stage, prefix: string) {
   expect(stage.settle(client.count(`${prefix}q/jobs/`))).toBe(0);
 }
 
-test("exchanges have a line of their own in a batch, also in a namespace", () => {
+test("the requests of workers share batches, also in a namespace", () => {
   using stage = startStage();
-  drainInBatches(stage, "app/");
-  expect(count(stage, '"exchange":"app/q"')).toBeGreaterThan(5);
+  drainInBatches(stage, undefined, "app/");
+  expect(count(stage, '}\n{"work":"app/q"')).toBeGreaterThan(5);
 });
 
-test("a canceled job is aborted, although the jobs before it needed no watch", () => {
+test("a batch whose response is lost is repeated", () => {
+  using stage = startStage();
+  let lines = 0;
+  drainInBatches(stage, (body, send) => {
+    if (!body.includes('}\n{"work":') || ++lines !== 3) return null;
+    return send()
+      .then((response) => response.text())
+      .then(() => Promise.reject(new TypeError("the connection broke")));
+  });
+  expect(lines).toBeGreaterThan(3);
+});
+
+test("a canceled job is aborted, also after a series of short ones", () => {
   using stage = startStage();
   const ids = [...range(4).map(String), "long"];
   stage.settle(stage.queue.addMany(ids.map((id) => ({ id, value: 0 }))));
   let signal: AbortSignal | undefined;
   const handler = ({ id }, own: AbortSignal) => id === "long" && new Promise(() => (signal = own));
-  stage.settle(busyEarly(stage.spawn().client).queue("q").work(handler));
+  stage.settle(stage.spawn().queue.work(handler));
   stage.until(() => signal !== undefined);
-  const watches = count(stage, "active");
   stage.settle(stage.queue.cancel("long"));
-  expect(signal.aborted).toBe(false);
   stage.until(() => signal.aborted, 150);
-  expect(count(stage, "active")).toBeGreaterThan(watches);
 });
 
 /** Returns the order in which workers start 60 jobs, and what `onStarted` adds. */
@@ -65,7 +73,7 @@ function startOrder(
   for (const _ of range(workers)) {
     const { client, host } = stage.spawn();
     const handler = ({ id }) => host.sleep(5).then(() => onStarted(started.push(id)));
-    void busyEarly(client)
+    void client
       .queue("q")
       .work(handler, { backoffMs: 0, onEvent() {} });
   }
@@ -73,14 +81,7 @@ function startOrder(
   return started;
 }
 
-test("several workers in a backlog rarely list its head", () => {
-  using stage = startStage();
-  startOrder(stage, 2, 0);
-  const moves = stage.requests.filter((body) => body.includes('"move"'));
-  expect(moves.filter((body) => body.includes('"list"')).length).toBeLessThan(moves.length / 2);
-});
-
-test("a single worker rarely lists the head, and keeps the order of ready and due jobs", () => {
+test("a single worker keeps the order of ready and due jobs", () => {
   using stage = startStage();
   const ids = range(120).map(String);
   for (const [at, id] of ids.entries()) {
@@ -88,12 +89,10 @@ test("a single worker rarely lists the head, and keeps the order of ready and du
     stage.cluster.run(2);
   }
   const started: string[] = [];
-  const queue = busyEarly(stage.spawn().client).queue("q");
+  const queue = stage.spawn().queue;
   stage.settle(queue.work(({ id }) => started.push(id)));
   stage.until(() => started.length === ids.length);
   expect(started).toEqual(ids);
-  const moves = stage.requests.filter((body) => body.includes('"move"'));
-  expect(moves.filter((body) => body.includes('"list"')).length).toBeLessThan(moves.length / 2);
 });
 
 test("several workers in a backlog let an urgent job overtake it", () => {
@@ -104,7 +103,7 @@ test("several workers in a backlog let an urgent job overtake it", () => {
 
 test.each([
   { workers: 1, passedMax: 0 },
-  { workers: 2, passedMax: 20 },
+  { workers: 2, passedMax: 1 },
 ])("$workers workers pass a retry by at most $passedMax jobs", ({ passedMax, workers }) => {
   using stage = startStage();
   const later = range(40).map((id) => ({ id: `later-${id}`, value: 0 }));
@@ -118,7 +117,7 @@ test.each([
   for (const _ of range(workers)) {
     const { client, host } = stage.spawn();
     const slowly = (job) => host.sleep(10).then(() => handler(job));
-    void busyEarly(client).queue("q").work(slowly, { backoffMs: 0, onEvent });
+    void client.queue("q").work(slowly, { backoffMs: 0, onEvent });
   }
   stage.until(() => order.length === 48);
   const passed = order.slice(0, order.indexOf("0")).filter((id) => id.startsWith("later"));

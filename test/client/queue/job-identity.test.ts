@@ -1,6 +1,6 @@
 /** A job keeps its place, its priority and its own result, and its ID reveals no other. */
 import { expect, test } from "bun:test";
-import { type Intercept, startStage } from "./queue-stage";
+import { type Intercept, isAdd, startStage } from "./queue-stage";
 
 const HOUR = 3_600_000;
 const jobs = (length: number, options = {}) =>
@@ -10,7 +10,7 @@ const jobs = (length: number, options = {}) =>
 function losing(from: number) {
   let count = 0;
   const intercept: Intercept = (body) =>
-    body.includes("/jobs/") && ++count >= from ? Promise.reject(TypeError("hang up")) : null;
+    isAdd(body) && ++count >= from ? Promise.reject(TypeError("hang up")) : null;
   return { intercept };
 }
 const keyOf = (call: Promise<unknown>) => call.catch((error) => error.facts.idempotencyKey);
@@ -30,20 +30,20 @@ test("the random IDs of one call share no part with each other or with its seed"
 test("a repeat refuses a key that was cut or changed, or belongs to other jobs", () => {
   using stage = startStage();
   const { client, queue, settle, spawn } = stage;
-  const all = jobs(100);
+  const all = jobs(200);
   const key = settle(keyOf(spawn(losing(2)).queue.addMany(all, { timeoutMs: 500 })));
   const repeat = (idempotencyKey: string, given = all, target = queue) =>
     settle(target.addMany(given, { idempotencyKey }).catch(({ code }) => code));
   expect(repeat(key.slice(0, -1))).toBe("invalid_request");
   expect([
-    repeat(key.replace("64a36w", "99a1w")),
+    repeat(key.replace("128a", "199a")),
     repeat(key, all.with(0, { id: "j0", value: -1 })),
     repeat(key, all.with(0, { id: "other", value: 0 })),
     repeat(key, all, client.queue("other")),
   ]).toEqual(Array(4).fill("idempotency_mismatch"));
-  expect(settle(queue.counts()).ready).toBe(64);
-  expect(repeat(key).length).toBe(100);
-  expect(settle(queue.counts()).ready).toBe(100);
+  expect(settle(queue.counts()).ready).toBe(128);
+  expect(repeat(key).length).toBe(200);
+  expect(settle(queue.counts()).ready).toBe(200);
 });
 
 test.each(["add", "addMany", "transact", "repeat"])("%s drops an earlier job's result", (way) => {
@@ -61,7 +61,7 @@ test.each(["add", "addMany", "transact", "repeat"])("%s drops an earlier job's r
   if (way === "addMany") settle(queue.addMany(jobs(3)));
   if (way === "transact") settle(client.transact((tx) => tx.queue("q").add(1, { id: "j1" })));
   if (way === "repeat") {
-    const failed = spawn(losing(2)).queue.add(1, { id: "j1", timeoutMs: 500 });
+    const failed = spawn(losing(1)).queue.add(1, { id: "j1", timeoutMs: 500 });
     settle(queue.add(1, { id: "j1", idempotencyKey: settle(keyOf(failed)) }));
   }
   expect(settle(queue.get("j1")).state).toBe("ready");

@@ -42,7 +42,7 @@ function measure(state: "ready" | "delayed" | "retrying", length: number) {
 
 test.each(["ready", "delayed", "retrying"] as const)("%s jobs", (state) => {
   const [short, long] = [measure(state, 1100), measure(state, 4400)];
-  expect([long.missing, long.get, long.cancel].map(({ requests }) => requests)).toEqual([1, 2, 3]);
+  expect([long.missing, long.get, long.cancel].map(({ requests }) => requests)).toEqual([1, 1, 1]);
   for (const call of ["missing", "get", "cancel", "page"] as const) {
     expect(long[call].requests).toBe(short[call].requests);
     expect(long[call].bytes).toBeLessThan(1.2 * short[call].bytes);

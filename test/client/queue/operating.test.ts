@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import type { ActiveJob, ActiveJobHandler } from "../../../src/client";
 import { endpointOf } from "../../../src/simulation/clients/client-network";
-import { type Intercept, refusal, startStage, unannounced } from "./queue-stage";
+import { hangUp, type Intercept, isClaim, refusal, startStage } from "./queue-stage";
 
 const range = (length: number) => Array.from({ length }, (_, at) => at);
 const jobs = (length: number, options = {}) =>
@@ -11,7 +11,7 @@ const ids = (items: readonly { id: string }[]) => items.map(({ id }) => id);
 const fail = () => Promise.reject(Error("down"));
 const HOUR = 3_600_000;
 
-test("an ordinary job needs no side keys and no further requests", () => {
+test("an ordinary job has the keys and the values of earlier releases, and takes three requests", () => {
   using stage = startStage();
   const { client, cluster, requests, settle, spawn } = stage;
   const { queue } = spawn();
@@ -37,8 +37,8 @@ test("an ordinary job needs no side keys and no further requests", () => {
   requests.length = 0;
   settle(queue.add(1, { id: "a" }));
   cluster.run(10_000);
-  // The addition, the worker's read of the head, the claim and the completion.
-  expect([requests.length, stored()]).toEqual([4, []]);
+  // The addition, the claim and the completion.
+  expect([requests.length, stored()]).toEqual([3, []]);
 });
 
 test("a handler still takes a job that a unit test has built", () => {
@@ -201,14 +201,14 @@ test("a job that is added during a slow handler overtakes those with a priority"
 
 test("an urgent job does not wait until many due jobs have reached their priority", () => {
   using stage = startStage();
-  const { client, cluster, queue, settle, until } = stage;
+  const { client, cluster, queue, requests, settle, until } = stage;
   settle(queue.addMany(jobs(60, { priority: 9, delayMs: 10 })));
   cluster.run(100);
   settle(queue.add(0, { id: "urgent" }));
   const ran: string[] = [];
   const worker = settle(queue.work(({ id }) => ran.push(id)));
   until(() => ran.length > 0);
-  expect(settle(queue.counts()).delayed).toBeGreaterThan(50);
+  expect(requests.filter(isClaim).length).toBeLessThan(3);
   until(() => ran.length === 61);
   expect(ran).toEqual(["urgent", ...ids(jobs(60))]);
   cluster.run(200);
@@ -216,22 +216,12 @@ test("an urgent job does not wait until many due jobs have reached their priorit
   expect(settle(client.count("q/"))).toBe(0);
 });
 
-test("a worker that has joined at a full quota has the ID that 0.14.0 expects", () => {
-  using stage = startStage();
-  const { queue, settle, spawn } = stage;
-  const intercept: Intercept = (body) =>
-    body.includes("~worker/") ? refusal("out_of_space", 507) : null;
-  settle(spawn({ intercept }).queue.work(() => {}));
-  const id = expect.stringMatching(/ba15a001$/);
-  expect(settle(queue.status()).workers).toEqual([{ id, active: 0, isAlive: true }]);
-});
-
 test("a worker waits for full disks instead of giving up a result", () => {
   using stage = startStage();
   const { cluster, queue, settle, spawn } = stage;
   let isFull = true;
   const intercept: Intercept = (body) =>
-    isFull && body.includes("completedAtMs") ? refusal("out_of_space", 507) : null;
+    isFull && body.includes('"result":42') ? refusal("out_of_space", 507) : null;
   settle(queue.add(1, { id: "a" }));
   settle(spawn({ intercept }).queue.work(() => 42, { keepMs: 600_000 }));
   cluster.run(5000);
@@ -245,13 +235,6 @@ test("a resume does not overtake an earlier pause", () => {
   const { queue, settle } = stage;
   const [, , status] = settle(Promise.all([queue.pause(), queue.resume(), queue.status()]));
   expect([status.isPaused, settle(queue.status()).isPaused]).toEqual([false, false]);
-});
-
-test("a pause names a limit that a proxy hides", () => {
-  using stage = startStage({ txnOperationsMax: 2, requestBytesMax: 1024 });
-  const { queue } = stage.spawn({ intercept: unannounced });
-  expect(() => stage.settle(queue.pause())).toThrow("--max-txn-ops");
-  expect(stage.settle(queue.status()).isPaused).toBe(false);
 });
 
 test("a worker reports an outage once, with its queue and its endpoint", () => {
@@ -275,10 +258,10 @@ test("a worker reports an outage once, with its queue and its endpoint", () => {
 test("transact names the jobs that exceed its limit", () => {
   using stage = startStage();
   const adding = stage.client.transact((tx) =>
-    Promise.all(range(70).map((value) => tx.queue("q").add(value))),
+    Promise.all(range(140).map((value) => tx.queue("q").add(value))),
   );
   expect(() => stage.settle(adding)).toThrow(
-    "transact has 140 writes, but the node allows 128 (--max-txn-ops); it adds or changes 70 jobs",
+    "transact has 140 reads, but the node allows 128 (--max-txn-ops); it adds or changes 140 jobs",
   );
 });
 
@@ -323,13 +306,9 @@ test("a worker whose claim has an unknown outcome still drains beyond the quota"
   const { cluster, queue, settle, spawn, until } = stage;
   settle(queue.addMany(jobs(40, { value: "x".repeat(4000) })));
   settle(queue.pause());
-  let losesClaims = true;
-  const intercept: Intercept = (body, send) => {
-    if (body.includes('"value":null') && body.includes('"if"')) losesClaims = false;
-    return losesClaims && body.includes('"move"') && isLowered
-      ? send().then(() => Promise.reject(TypeError("socket hang up")))
-      : null;
-  };
+  let losses = 0;
+  const intercept: Intercept = (body, send) =>
+    isLowered && isClaim(body) && ++losses <= 3 ? send().then(hangUp) : null;
   let [isLowered, runs] = [false, 0];
   settle(
     spawn({ intercept, timeoutMs: 1000 }).queue.work(() => runs++, {
@@ -345,5 +324,101 @@ test("a worker whose claim has an unknown outcome still drains beyond the quota"
   isLowered = true;
   settle(queue.resume());
   until(() => runs === 40);
-  expect(losesClaims).toBe(false);
+  expect(losses).toBeGreaterThan(3);
+});
+
+test("a worker joins at a full quota without its host", () => {
+  using stage = startStage();
+  const intercept: Intercept = (body) =>
+    body.includes("~worker/") ? refusal("out_of_space", 507) : null;
+  stage.settle(stage.spawn({ intercept }).queue.work(() => {}));
+  expect(stage.settle(stage.queue.status()).workers).toEqual([
+    { id: expect.stringMatching(/ba15a001$/), active: 0, isAlive: true },
+  ]);
+});
+
+test.each([
+  [{ once: true }, 0, 24 * HOUR],
+  [{ onceMs: 5000 }, HOUR, 5000],
+])("%j refuses a completed ID to add and to transact (keepMs: %d)", (option, keepMs, markerMs) => {
+  using stage = startStage();
+  const { client, queue, settle } = stage;
+  const options = { id: "a", ...option };
+  settle(queue.add(1, options));
+  settle(queue.work(() => {}, { keepMs }));
+  settle(queue.result("a"));
+  expect(settle(queue.add(1, options)).added).toBe(false);
+  expect(settle(client.transact((tx) => tx.queue("q").add(1, options))).added).toBe(false);
+  const marker = settle(client.get("q/delayed/~once/a"));
+  expect(marker.expires_in_ms).toBeWithin(markerMs - 1000, markerMs + 1);
+  expect(settle(queue.add(1, { id: "a" })).added).toBe(true);
+});
+
+test.each([
+  [{ onceMs: 5 }, "needs an id"],
+  [{ id: "a", onceMs: 0 }, "above 0"],
+  [{ id: "a", onceMs: "1h" }, "milliseconds"],
+  [{ id: "a", onceMs: 5, once: false }, "once: false"],
+])("add rejects %j", (options, message) => {
+  using stage = startStage();
+  expect(() => stage.settle(stage.queue.add(1, options))).toThrow(message);
+});
+
+test("a wait for a result survives a restart, and ignores a later job with its ID", () => {
+  using stage = startStage();
+  const { cluster, queue, settle, spawn } = stage;
+  const waiter = spawn();
+  settle(queue.add(1, { id: "a" }));
+  const awaited = waiter.queue.result("a");
+  cluster.run(100);
+  waiter.host.pause();
+  cluster.act(() => cluster.first.kill());
+  cluster.act(() => cluster.first.boot());
+  cluster.run(5000);
+  settle(queue.cancel("a"));
+  settle(queue.add(2, { id: "a" }));
+  waiter.host.resume();
+  expect(settle(awaited)).toBeNull();
+});
+
+test("many waits for results share a few streams, which the node ends", () => {
+  using stage = startStage();
+  const { cluster, queue, requests, settle, spawn } = stage;
+  settle(queue.addMany(jobs(30)));
+  const waiter = spawn().queue;
+  requests.length = 0;
+  const waits = range(30).map((at) => {
+    cluster.run(10);
+    return waiter.result(`j${at}`);
+  });
+  cluster.run(100);
+  expect(requests.every((body) => body.startsWith('{"subscriptions":'))).toBe(true);
+  settle(queue.work(({ value }) => value, { keepMs: HOUR }));
+  expect(settle(Promise.all(waits)).map(({ result }) => result)).toEqual(range(30));
+});
+
+test("every call reports not_enabled against a node of 0.14.0", () => {
+  using stage = startStage();
+  const respond = async (code: string, status: number) => {
+    const response = await refusal(code, status);
+    response.headers.set("x-balsa-supports", "level=6, max-txn-ops=128, max-request-bytes=4194304");
+    return response;
+  };
+  const intercept: Intercept = (body, _, url) => {
+    if (/\/v1\/(jobs|queues)/.test(url)) return respond("not_found", 404);
+    return /"(add|work|job|\w+_job)":/.test(body) ? respond("invalid_request", 400) : null;
+  };
+  const { client, queue } = stage.spawn({ batching: true, intercept });
+  const calls = [
+    () => queue.add(1),
+    () => Promise.all([queue.add(1), queue.add(2), queue.addMany(jobs(2))]),
+    ...["get", "result", "cancel"].map((call) => () => queue[call]("a")),
+    ...["page", "counts", "status", "pause"].map((call) => () => queue[call]()),
+    () => queue.work(() => {}),
+    () => client.transact((tx) => tx.queue("q").add(1)),
+    () => client.txn({ then: [{ add_job: { queue: "q", value: 1 } }] }),
+  ];
+  const codes = calls.map((call) => stage.settle(call().catch(({ code }) => code)));
+  expect(codes).toEqual(calls.map(() => "not_enabled"));
+  expect(stage.settle(stage.client.count("q/"))).toBe(0);
 });

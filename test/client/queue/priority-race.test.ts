@@ -1,7 +1,7 @@
-/** The order of priorities holds when the queue changes between a worker's read and its claim. */
+/** The order of priorities holds when the queue changes while a worker's request is on its way. */
 import { expect, test } from "bun:test";
 import type { Queue } from "../../../src/client";
-import { type Intercept, startStage, withoutMove } from "./queue-stage";
+import { type Intercept, isClaim, startStage } from "./queue-stage";
 
 test("a claim that is on its way takes no new job before a more urgent one", () => {
   using stage = startStage();
@@ -10,7 +10,7 @@ test("a claim that is on its way takes no new job before a more urgent one", () 
   stage.settle(add(["first", 1], ["last", 9]));
   let adding: Promise<unknown> | undefined;
   const intercept: Intercept = (body, send) => {
-    if (adding || !body.includes("q/active/") || !body.includes("q/ready/")) return null;
+    if (adding || !isClaim(body)) return null;
     adding = add(["urgent", 0], ["bulk", 1]);
     return adding.then(send);
   };
@@ -31,16 +31,8 @@ function claimOrder(
     stage.queue.addMany(priorities.map((priority, at) => ({ id: `${at}`, priority, value: at }))),
   );
   let count = 0;
-  // Without `move`, the worker names the jobs that it claims.
-  const intercept: Intercept = (body, send, url) => {
-    const isClaim =
-      body.includes("q/active/") && body.includes("q/ready/") && !body.includes('"move"');
-    return withoutMove(
-      body,
-      isClaim && count < 4 ? () => disturb(stage.queue, send, count++) : send,
-      url,
-    );
-  };
+  const intercept: Intercept = (body, send) =>
+    isClaim(body) && count < 4 ? disturb(stage.queue, send, count++) : null;
   const started: number[] = [];
   const { queue } = stage.spawn({ intercept });
   stage.settle(queue.work(({ id }) => started.push(Number(id))));
@@ -60,9 +52,9 @@ test("a claim that a pause refuses does not reorder the jobs", () => {
 test("a worker that has lost jobs to others still keeps the order of priorities", () => {
   const priorities = Array.from({ length: 10 }, (_, at) => at);
   const started = claimOrder(priorities, (queue, send, count) =>
-    queue.cancel(`${count}`).then(send),
+    queue.cancel(`${2 * count}`).then(send),
   );
-  expect(started).toEqual(priorities.slice(4));
+  expect(started).toEqual([1, 3, 5, 7, 8, 9]);
 });
 
 test.each([0, 200])("a retry after %d ms precedes jobs with a higher number", (backoffMs) => {
@@ -79,7 +71,7 @@ test.each([0, 200])("a retry after %d ms precedes jobs with a higher number", (b
 });
 
 test.each([1, 3])(
-  "an urgent job that a handler adds gets one of the next %d slots",
+  "an urgent job that a handler adds gets the next of %d slots",
   (concurrency) => {
     using stage = startStage();
     stage.settle(stage.queue.addMany(Array(12).fill({ priority: 5, value: "bulk" })));
@@ -96,17 +88,17 @@ test.each([1, 3])(
     expect(started).toEqual(
       Array(12)
         .fill("bulk 1")
-        .toSpliced(2 * concurrency - 1, 0, "urgent 1"),
+        .toSpliced(concurrency, 0, "urgent 1"),
     );
   },
 );
 
-test("an urgent job displaces no claim while a slot is free", () => {
+test("the jobs of one claim start in the order of their priorities", () => {
   using stage = startStage();
   stage.settle(stage.queue.addMany(Array(2).fill({ priority: 5, value: "bulk" })));
   let adding: Promise<unknown> | undefined;
   const intercept: Intercept = (body, send) => {
-    if (adding || !body.includes('"move"')) return null;
+    if (adding || !isClaim(body)) return null;
     adding = stage.queue.add("urgent");
     return adding.then(send);
   };
@@ -114,5 +106,5 @@ test("an urgent job displaces no claim while a slot is free", () => {
   const { queue } = stage.spawn({ intercept });
   stage.settle(queue.work(({ value }) => started.push(value), { concurrency: 3 }));
   stage.until(() => started.length === 3);
-  expect(started).toEqual(["bulk", "bulk", "urgent"]);
+  expect(started).toEqual(["urgent", "bulk", "bulk"]);
 });

@@ -27,7 +27,6 @@ test.each([
       const { queue } = spawn();
       void queue.work(() => done++, { concurrency });
     }
-    // By then, each worker has finished its initial search for the claims of dead workers.
     until(() => done >= 144);
     requests.length = 0;
     until(() => done >= 192);
@@ -58,7 +57,7 @@ test.each([
   expect(ran.size).toBeGreaterThanOrEqual(Math.min(3, row.workers));
 });
 
-test("an idle worker takes a job at which busy workers have the first turns", () => {
+test("an idle worker takes a job at once beside busy ones", () => {
   using stage = startStage();
   const { cluster, queue, settle, spawn, until } = stage;
   let started = 0;
@@ -71,7 +70,7 @@ test("an idle worker takes a job at which busy workers have the first turns", ()
   }
 });
 
-test("a worker that stopped watching during a backlog notices later jobs", () => {
+test("a worker that has drained a backlog notices later jobs", () => {
   using stage = startStage();
   const { add, cluster, settle, spawn, until } = stage;
   let done = 0;
@@ -84,15 +83,15 @@ test("a worker that stopped watching during a backlog notices later jobs", () =>
   until(() => done === 41, 100);
 });
 
-test("a producer's fast clock postpones only its delayed jobs", () => {
+test("a producer's clock does not affect its delays", () => {
   using stage = startStage();
   const { cluster, queue, settle, spawn } = stage;
   const seen: unknown[] = [];
   const producer = spawn({ skewMs: 5000 }).queue;
   settle(Promise.all([producer.add("delayed", { delayMs: 1000 }), producer.add("ready")]));
   settle(queue.work(({ value }) => seen.push(value)));
-  cluster.run(5500);
+  cluster.run(900);
   expect(seen).toEqual(["ready"]);
-  cluster.run(1000);
+  cluster.run(200);
   expect(seen).toEqual(["ready", "delayed"]);
 });

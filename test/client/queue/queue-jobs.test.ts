@@ -1,8 +1,7 @@
 /** Adding, finding and changing the jobs of a queue, on one node that has no workers. */
 import { describe, expect, test } from "bun:test";
 import { createClient } from "../../../src/client";
-import { deadLetterState } from "../../../src/client/queue/dead-letter";
-import { invalidRequest, outOfSpace } from "../../../src/model/errors";
+import { toJobError } from "../../../src/client/queue/job-errors";
 import { FakeNetwork } from "../fake-network";
 
 const A = "http://a:1";
@@ -10,6 +9,8 @@ const EMPTY = { ready: 0, delayed: 0, active: 0, dead: 0 };
 const HOUR = 3_600_000;
 const WORKER = "0123456789abcdef".repeat(2);
 const position = (atMs: number) => `${atMs}`.padStart(15, "0").padEnd(24, "0");
+/** Delays use the node's clock, which starts at this time. */
+const dueIn = (delayMs: number) => expect.closeTo(1_700_000_000_000 + delayMs, -4);
 const numbers = {
   "~standard": {
     validate: (value: unknown) =>
@@ -106,23 +107,6 @@ describe("addMany", () => {
   );
 
   test(
-    "reports existing jobs at a full quota, and refuses new ones",
-    on(async ({ network, queue }) => {
-      await queue.addMany(jobs(5));
-      network.backend.node.on("txn", ({ command }, proceed) =>
-        JSON.stringify(command).includes("attempts") ? Promise.reject(outOfSpace("no")) : proceed(),
-      );
-      expect(await queue.add(0, { id: "j1", delayMs: HOUR })).toEqual({ id: "j1", added: false });
-      expect(await queue.addMany(jobs(5))).toEqual(jobs(5).map(({ id }) => ({ id, added: false })));
-      // The ID "j" is a prefix of the existing ones.
-      for (const refused of [jobs(6), [{ id: "j", value: 0 }]]) {
-        const error = await failureOf(queue.addMany(refused));
-        expect(error).toMatchObject({ code: "out_of_space", facts: { outcome: "not_applied" } });
-      }
-    }),
-  );
-
-  test(
     "comes before the calls that are made after it",
     on(async ({ queue }) => {
       const calls = [queue.addMany(jobs(150)), queue.cancel("j149"), queue.get("j149")];
@@ -162,44 +146,12 @@ describe("get, reschedule and cancel", () => {
       ]);
       const moved = await Promise.all(ids.map((id) => queue.reschedule(id, { delayMs: 2 * HOUR })));
       expect(moved).toEqual([true, true, false, false, false]);
-      expect(await queue.get("d")).toMatchObject({ attempts: 2, dueAtMs: 2 * HOUR });
+      expect(await queue.get("d")).toMatchObject({ attempts: 2, dueAtMs: dueIn(2 * HOUR) });
       await queue.reschedule("r", { delayMs: 0 });
       expect(await queue.counts()).toEqual({ ready: 1, delayed: 1, active: 1, dead: 1 });
       const canceled = await Promise.all(ids.map((id) => queue.cancel(id)));
       expect(canceled).toEqual([true, true, true, true, false]);
       expect(await keys()).toEqual([]);
-    }),
-  );
-
-  test(
-    "read little of a backlog",
-    on(async ({ client, network, queue, sleep }) => {
-      for (let part = 0; part < 4; part++) {
-        await queue.addMany(jobs(1500, {}, 1500 * part));
-        await sleep(1000 * part);
-      }
-      await queue.addMany(jobs(1500, { delayMs: HOUR }, 6000));
-      let listed = 0;
-      const { fetch } = network.surroundings;
-      const counting = (url: string, init: RequestInit) => {
-        listed += Number(new URL(url).searchParams.get("limit"));
-        return fetch(url, init);
-      };
-      const surroundings = { ...network.surroundings, fetch: counting };
-      const other = createClient({ endpoints: [A], surroundings }).queue("q");
-      const costOf = async (value: number) => {
-        listed = 0;
-        expect(await other.get(`j${value}`)).toMatchObject({ value });
-        return listed;
-      };
-      for (const value of [0, 1499, 2222, 4000, 5900])
-        expect(await costOf(value)).toBeLessThan(2000);
-      expect(await costOf(7400)).toBe(0);
-      // Neither a missing hint nor a job that is out of order changes the result.
-      await client.deletePrefix("q/jobs/~due");
-      await queue.reschedule("j3000", { delayMs: 0 });
-      await queue.addMany(jobs(100, {}, 7500));
-      for (const value of [7400, 3000]) await costOf(value);
     }),
   );
 
@@ -248,8 +200,10 @@ describe("get, reschedule and cancel", () => {
     }),
   );
 
-  test(
-    "start again if a worker claims the job before the commit",
+  test.each([
+    ["cancel", { runs: 1, isChanged: true, keys: 0 }],
+    ["reschedule", { runs: 2, isChanged: false, keys: 2 }],
+  ])("%s handles a claim that precedes the commit", (call, expected) =>
     on(async ({ client, keys, network, store }) => {
       await store("q", "a", `ready/${position(1)}`);
       const worker = createClient({ endpoints: [A], surroundings: network.surroundings });
@@ -258,66 +212,100 @@ describe("get, reschedule and cancel", () => {
         { set: `q/active/${WORKER}/a`, value: { attempts: 1 } },
       ];
       let runs = 0;
-      await client.transact(async (tx) => {
-        await tx.queue("q").cancel("a");
+      const isChanged = await client.transact(async (tx) => {
+        const result = await tx.queue("q")[call]("a", call === "cancel" ? {} : { delayMs: HOUR });
         if (++runs === 1) await worker.txn({ then: claim });
+        return result;
       });
-      expect([runs, await keys()]).toEqual([2, []]);
+      expect({ runs, isChanged, keys: (await keys()).length }).toEqual(expected);
+    })(),
+  );
+
+  test(
+    "in a transaction fold several calls on one job into one operation",
+    on(async ({ client, queue }) => {
+      await queue.addMany(jobs(3, { priority: 2 }));
+      const results = await client.transact((tx) => {
+        const own = tx.queue("q");
+        return Promise.all([
+          ...[own.reschedule("j0", { delayMs: 5 }), own.reschedule("j0", { delayMs: HOUR })],
+          ...[own.reschedule("j1", { delayMs: 5 }), own.add(9, { id: "j1" }), own.cancel("j1")],
+          ...[own.cancel("j2"), own.reschedule("j2", { delayMs: 5 }), own.add(9, { id: "j2" })],
+          ...[own.cancel("j2"), own.add(7, { id: "new" }), own.reschedule("new", { delayMs: 9 })],
+        ]);
+      });
+      const declined = results.flatMap((result, at) => ((result.added ?? result) ? [] : at));
+      expect(declined).toEqual([3, 6]);
+      expect((await queue.page({ state: "delayed" })).items).toMatchObject([
+        { id: "new", value: 7, dueAtMs: dueIn(9) },
+        { id: "j0", value: 0, dueAtMs: dueIn(HOUR), priority: 2 },
+      ]);
+      expect(await queue.counts()).toEqual({ ...EMPTY, delayed: 2 });
     }),
   );
 });
 
-describe("the hint of a delayed job", () => {
-  const useEveryCall = async ({ client, network, queue }: ReturnType<typeof setUp>) => {
-    await queue.addMany(jobs(5, { delayMs: HOUR }));
-    await queue.add(5, { delayMs: HOUR });
-    await client.transact((tx) => tx.queue("q").add(6, { delayMs: HOUR }));
-    expect(await queue.reschedule("j1", { delayMs: 2 * HOUR })).toBe(true);
-    expect(await queue.cancel("j2")).toBe(true);
-    expect(await queue.counts()).toEqual({ ...EMPTY, delayed: 6 });
-    expect(network.now).toBe(0);
-  };
-
+describe("txn", () => {
   test(
-    "has a key that no job can have",
-    on(async ({ keys, queue }) => {
-      const ids = ["~due/a", "~due~/a", "a", "é".repeat(128), "é".repeat(100)];
-      await queue.addMany(ids.map((id) => ({ id, value: id, delayMs: HOUR + 0.5 })));
-      for (const id of ids) expect(await queue.get(id)).toMatchObject({ value: id });
-      const names = (await keys("q/jobs/")).map((key) => key.slice("q/jobs/".length));
-      const hints = names.filter((name) => !ids.includes(name));
-      expect(hints).toHaveLength(ids.length);
-      for (const id of hints) {
-        expect(await failureOf(queue.add(1, { id }))).toMatchObject({ code: "invalid_request" });
-      }
+    "adds, reschedules and cancels jobs, in a namespace and with its schema",
+    on(async ({ client }) => {
+      const shop = client.namespace("shop/", { schema: numbers });
+      const [queue, job] = [shop.queue("q"), { queue: "q", id: "a" }];
+      const send = async (...then) => (await shop.txn({ then })).results;
+      expect(await send({ set: "order", value: 1 }, { add_job: { ...job, value: 7 } })).toEqual([
+        expect.objectContaining({ key: "order" }),
+        { id: "a", added: true },
+      ]);
+      const moved = await send({ reschedule_job: { ...job, delayMs: HOUR } });
+      expect([moved, await queue.get("a")]).toMatchObject([[{ changed: true }], { dueAtMs: dueIn(HOUR) }]);
+      expect(await send({ cancel_job: { ...job, if_state: "dead" } })).toEqual([{ changed: false }]);
+      expect(await send({ cancel_job: job })).toEqual([{ changed: true }]);
+      const refused = [{ value: "text" }, { value: 1, dealy: "1s" }].map((fields) =>
+        failureOf(send({ add_job: { ...job, ...fields } })),
+      );
+      const codes = (await Promise.all(refused)).map(({ code }) => code);
+      expect([codes, await queue.counts()]).toEqual([["invalid_value", "invalid_request"], EMPTY]);
     }),
   );
 
   test(
-    "is left out at the lowest limits that can add a job",
-    on(useEveryCall, { txnOperationsMax: 2, requestBytesMax: 1024 }),
+    "takes its turn among the calls of the queue",
+    on(async ({ client, queue }) => {
+      const bytes = new Uint8Array([1, 2]);
+      const [, , , , page] = await Promise.all([
+        queue.add("first"),
+        client.txn({ then: [{ add_job: { queue: "q", value: bytes } }] }),
+        queue.add("canceled", { id: "a" }),
+        client.txn({ then: [{ cancel_job: { queue: "q", id: "a" } }] }),
+        queue.page(),
+      ]);
+      expect(page.items.map(({ value }) => value)).toEqual(["first", bytes]);
+    }),
   );
-
-  for (const refusal of [invalidRequest, outOfSpace]) {
-    test(
-      `is left out at once after ${refusal("").code}`,
-      on((world) => {
-        world.network.backend.node.on("txn", ({ command }, proceed) =>
-          /"ttl\w*":\d/.test(JSON.stringify(command)) ? Promise.reject(refusal("no")) : proceed(),
-        );
-        return useEveryCall(world).then(async () =>
-          expect(await world.keys("q/jobs/~due")).toEqual([]),
-        );
-      }),
-    );
-  }
 });
+
+test(
+  "every call works at the lowest limits of a node",
+  on(
+    async ({ client, network, queue }) => {
+      await queue.addMany(jobs(50, { delayMs: HOUR }));
+      await queue.add(5, { delayMs: HOUR });
+      await client.transact((tx) => tx.queue("q").add(6, { delayMs: HOUR }));
+      expect(await queue.reschedule("j1", { delayMs: 2 * HOUR })).toBe(true);
+      expect(await queue.cancel("j2")).toBe(true);
+      await queue.pause();
+      expect(await queue.counts()).toEqual({ ...EMPTY, delayed: 51 });
+      expect(network.now).toBe(0);
+    },
+    { txnOperationsMax: 2, requestBytesMax: 1024 },
+  ),
+);
 
 describe("foreign keys in the folders of a queue", () => {
   const FOLDERS = ["jobs", "ready", "delayed", "active", "dead", "workers"];
 
   test(
-    "are not counted, listed or changed",
+    "are not listed or changed",
     on(async ({ client, keys, queue, storeEveryState }) => {
       await storeEveryState("q");
       for (const folder of FOLDERS) {
@@ -331,7 +319,9 @@ describe("foreign keys in the folders of a queue", () => {
       await client.deletePrefix("q/jobs/eu-1/dead/");
       await client.set("q/dead/r", { attempts: 1, note: "mine" });
       const before = await keys();
-      expect(await queue.counts()).toEqual({ ready: 1, delayed: 1, active: 1, dead: 1 });
+      for (const state of ["ready", "delayed", "active"]) {
+        expect(await Array.fromAsync(queue.list({ state }))).toMatchObject([{ id: state[0] }]);
+      }
       expect(await Array.fromAsync(queue.deadLetters.list())).toMatchObject([{ id: "x" }]);
       for (const id of ["r", "note", "dead/x", "jobs/x", "eu-1/dead/x"]) {
         expect(await queue.deadLetters.retry(id)).toBe(false);
@@ -343,27 +333,14 @@ describe("foreign keys in the folders of a queue", () => {
       expect(await keys()).toEqual(before);
     }),
   );
-
-  test(
-    "are not counted at either end of a long folder",
-    on(async ({ client, queue }) => {
-      await queue.addMany(jobs(100));
-      const foreign = Array.from({ length: 40 }, (_, at) => [`0/${at}`, `09${at}`]).flat();
-      await client.txn({ then: foreign.map((rest) => ({ set: `q/ready/${rest}`, value: 1 })) });
-      expect(await queue.counts()).toEqual({ ...EMPTY, ready: 100 });
-      expect(await queue.get("j50")).toMatchObject({ state: "ready" });
-    }),
-  );
 });
 
 describe("a dead letter", () => {
-  const stateOf = (thrown: unknown, lengthMax?: number) => deadLetterState(thrown, 1, 7, lengthMax);
-
   test("keeps the name, the code, the stack and the causes", () => {
     const refused = Object.assign(new Error("refused"), { code: "ECONNREFUSED" });
     const thrown = new TypeError("fetch failed", { cause: new AggregateError([refused, "text"]) });
-    expect(stateOf(thrown)).toEqual({
-      ...{ attempts: 1, failedAtMs: 7, name: "TypeError", error: "fetch failed" },
+    expect(toJobError(thrown)).toEqual({
+      ...{ name: "TypeError", error: "fetch failed" },
       stack: thrown.stack,
       causes: [
         { name: "AggregateError", message: "AggregateError" },
@@ -379,22 +356,21 @@ describe("a dead letter", () => {
     const revoked = Proxy.revocable({}, {});
     revoked.revoke();
     const thrown = [new RangeError(), { status: 429 }, { message: "m" }, undefined, "", cycle];
-    expect(thrown.map((one) => stateOf(one).error)).toEqual([
+    expect(thrown.map((one) => toJobError(one).error)).toEqual([
       ...["RangeError", '{"status":429}', "m", "undefined", '""', '{"id":"1","cause":"…"}'],
     ]);
     for (const odd of [revoked.proxy, Object.create(null), Symbol("s"), [{}], { cause: revoked }]) {
-      expect(stateOf(odd).error).toMatch(/^(?!.*object Object).+/);
+      expect(toJobError(odd).error).toMatch(/^(?!.*object Object).+/);
     }
   });
 
-  test("is bounded, and can be shortened to no text", () => {
+  test("is bounded", () => {
     const long = "😀".repeat(10_000);
     let thrown = new Error("innermost");
     for (let depth = 0; depth < 50; depth++) {
       thrown = Object.assign(new Error(`x${long}`, { cause: thrown }), { name: long, code: long });
     }
-    expect(JSON.stringify(stateOf(thrown)).length).toBeLessThan(10_000);
-    expect(stateOf(thrown).error.isWellFormed()).toBe(true);
-    expect(stateOf(thrown, 0)).toEqual({ attempts: 1, error: "", failedAtMs: 7 });
+    expect(JSON.stringify(toJobError(thrown)).length).toBeLessThan(10_000);
+    expect(toJobError(thrown).error.isWellFormed()).toBe(true);
   });
 });

@@ -1,6 +1,6 @@
-/** Workers beside nested queues, canceled jobs and hints, on a simulated cluster. */
+/** Workers beside nested queues and canceled jobs, on a simulated cluster. */
 import { afterEach, beforeEach, expect, test } from "bun:test";
-import { QUEUE_FOLDERS } from "../../../src/model/queue-exchange";
+import { QUEUE_FOLDERS } from "../../../src/model/queue/keys";
 import { startBalsa, type TestBalsa } from "../../../src/simulation/testing";
 import { silenceFailureLog } from "../../support/failure-log";
 

@@ -44,6 +44,13 @@ export const withoutMove: Intercept = (body, send) => {
   return send(JSON.stringify(JSON.parse(body, unmatched)));
 };
 
+export const hangUp = () => Promise.reject(TypeError("socket hang up"));
+
+/** Whether a request adds jobs. */
+export const isAdd = (body: string) => body.includes('"add":');
+/** Whether a request of a worker can claim a job. */
+export const isClaim = (body: string) => /"work":.*"max":[1-9]/.test(body);
+
 export function startStage(requestLimits?: RequestLimits, limits: Partial<NodeLimits> = {}) {
   const timing = { electionTimeoutMs: 1500, heartbeatIntervalMs: 500 };
   const cluster = new SimulatedCluster({

@@ -1,15 +1,10 @@
-/** Workers with blocking handlers, low limits, lost responses, deployments and canceled jobs. */
+/** Workers with blocking handlers, low limits, deployments and canceled jobs. */
 import { describe, expect, test } from "bun:test";
 import type { ClientEvent, Job } from "../../../src/client";
-import { type Intercept, refusal, startStage, withoutMove } from "./queue-stage";
+import { type Intercept, isClaim, startStage } from "./queue-stage";
 
 const EMPTY = { ready: 0, delayed: 0, active: 0, dead: 0 };
-const CLAIMS = [
-  { by: "move", intercept: undefined },
-  { by: "name", intercept: withoutMove },
-];
 const forever = () => new Promise(() => {});
-const isClaim = (body: string) => body.includes('"value":{"attempts":1}');
 const range = (length: number) => Array.from({ length }, (_, at) => at);
 
 function recordJobEvents() {
@@ -18,7 +13,7 @@ function recordJobEvents() {
   return { onEvent, types };
 }
 
-describe.each(CLAIMS)("with claims by $by, a worker", ({ intercept }) => {
+describe("a worker", () => {
   test("does not complete a job whose value is missing", () => {
     using stage = startStage();
     const { client, cluster, queue, settle, spawn } = stage;
@@ -26,10 +21,10 @@ describe.each(CLAIMS)("with claims by $by, a worker", ({ intercept }) => {
     const seen: string[] = [];
     for (const id of ["a//../b", "missing", "last"]) settle(queue.add(null, { id }));
     settle(client.delete("q/jobs/missing"));
-    settle(spawn({ intercept }).queue.work(({ id }) => seen.push(id), { onEvent }));
+    settle(spawn().queue.work(({ id }) => seen.push(id), { onEvent }));
     cluster.run(500);
     expect(seen).toEqual(["a//../b", "last"]);
-    expect(types.sort()).toEqual(["abandoned", "completed", "completed", "started", "started"]);
+    expect(types.sort()).toEqual(["completed", "completed", "started", "started"]);
   });
 
   test.each([2, 5, 7, 64])("fills its slots with --max-txn-ops %d", (txnOperationsMax) => {
@@ -40,7 +35,7 @@ describe.each(CLAIMS)("with claims by $by, a worker", ({ intercept }) => {
     const { promise, resolve } = Promise.withResolvers();
     const seen: unknown[] = [];
     const handler = ({ value }: Job<unknown>) => seen.push(value) && promise;
-    settle(spawn({ intercept }).queue.work(handler, { concurrency: count }));
+    settle(spawn().queue.work(handler, { concurrency: count }));
     until(() => seen.length === count, 500);
     resolve();
     cluster.run(500);
@@ -64,7 +59,7 @@ describe.each(CLAIMS)("with claims by $by, a worker", ({ intercept }) => {
     }
     const seen: unknown[] = [];
     const handler = ({ value }: Job<unknown>) => seen.push(value) === 1 && forever();
-    settle(spawn({ intercept }).queue.work(handler, { concurrency: 2 }));
+    settle(spawn().queue.work(handler, { concurrency: 2 }));
     cluster.run(100);
     settle(Promise.all([queue.add("now"), queue.add("later", { delayMs: 200 })]));
     cluster.run(400);
@@ -84,7 +79,7 @@ describe.each(CLAIMS)("with claims by $by, a worker", ({ intercept }) => {
       seen.push(value);
       if (value === 0 && attempt === 1) throw new Error("once");
     };
-    settle(spawn({ intercept }).queue.work(handler, { concurrency: 2, backoffMs: 0 }));
+    settle(spawn().queue.work(handler, { concurrency: 2, backoffMs: 0 }));
     cluster.run(500);
     expect(seen).toEqual([...range(9), 0]);
   });
@@ -100,42 +95,12 @@ describe.each(CLAIMS)("with claims by $by, a worker", ({ intercept }) => {
     };
     for (const _ of range(3)) {
       const options = { concurrency: 2, maxAttempts: 1 };
-      const worker = settle(spawn({ intercept }).queue.work(handler, options));
+      const worker = settle(spawn().queue.work(handler, options));
       cluster.run(100);
       settle(worker.close({ timeoutMs: 10 }));
       expect(seen.splice(0)).toEqual(range(2).map((job) => [job, 1]));
       expect(settle(queue.counts())).toEqual({ ...EMPTY, ready: 3 });
     }
-  });
-
-  test.each(["response", "request"])("runs each job once if a claim's %s is late", (late) => {
-    using stage = startStage();
-    const { add, cluster, queue, settle, spawn } = stage;
-    let sendLate: (() => unknown) | null = null;
-    let isBroken = true;
-    const delaying: Intercept = (body, send, url) => {
-      if (!isBroken || !isClaim(body)) return intercept?.(body, send, url) ?? null;
-      const { promise, reject } = Promise.withResolvers<Response>();
-      if (late === "response") void send().catch(() => {});
-      sendLate ??= () => spawn().client.txn(JSON.parse(body));
-      void own.host.sleep(150).then(() => {
-        isBroken = false;
-        reject(new Error("reset"));
-      });
-      return promise;
-    };
-    const own = spawn({ intercept: delaying, timeoutMs: 100 });
-    const seen: unknown[] = [];
-    settle(own.queue.work(({ attempt, value }) => seen.push([value, attempt])));
-    cluster.run(100);
-    add(2);
-    cluster.run(2500);
-    expect(seen).toEqual(range(2).map((job) => [job, 1]));
-    // A job waits, and the worker is paused, when the old request arrives.
-    own.host.pause();
-    add(1);
-    expect(settle(sendLate())).toMatchObject({ succeeded: false });
-    expect(settle(queue.counts())).toEqual({ ...EMPTY, ready: 1 });
   });
 });
 
@@ -158,36 +123,25 @@ test.each([100, 700])("handlers that block for %d ms keep a lease of 2 s", (bloc
   expect(types.indexOf("completed")).toBeLessThan(3);
 });
 
-test("a worker reads large values one by one if they do not fit in a response", () => {
+test("a worker claims large values in several requests", () => {
   using stage = startStage();
   const { client, queue, settle, spawn, until } = stage;
   for (const _ of range(5)) settle(queue.add("x".repeat(900_000)));
   const lengths: number[] = [];
   const handler = ({ value }: Job<unknown>) => lengths.push(`${value}`.length);
-  const worker = settle(spawn({ intercept: withoutMove }).queue.work(handler, { concurrency: 5 }));
+  const worker = settle(spawn().queue.work(handler, { concurrency: 5 }));
   until(() => lengths.length === 5);
   settle(worker.close());
   expect([lengths, settle(client.count("q/"))]).toEqual([Array(5).fill(900_000), 0]);
-});
-
-test("a worker completes its jobs while its claims are refused", () => {
-  using stage = startStage();
-  const { add, cluster, queue, settle, spawn } = stage;
-  add(3);
-  let isFull = false;
-  const intercept: Intercept = (body) =>
-    isFull && isClaim(body) ? refusal("out_of_space", 507) : null;
-  settle(spawn({ intercept }).queue.work(() => (isFull = true)));
-  cluster.run(3000);
-  expect(settle(queue.counts())).toEqual({ ...EMPTY, ready: 2 });
 });
 
 describe("at a full quota", () => {
   /** Fills the quota with jobs, and starts a worker whose failures are final. */
   function drain(stage: ReturnType<typeof startStage>, fails: (value: number) => boolean) {
     const { queue, settle, spawn } = stage;
-    const jobs = range(200).map((value) => ({ value }));
-    expect(() => settle(queue.addMany(jobs))).toThrow("quota");
+    expect(() => {
+      for (const value of range(1000)) settle(queue.add(value));
+    }).toThrow("quota");
     const { ready } = settle(queue.counts());
     const handler = ({ value }: Job<number>) => {
       if (fails(value)) throw new Error("x".repeat(2000));
@@ -218,35 +172,31 @@ describe("at a full quota", () => {
   });
 });
 
-test.each([false, true])("an idle worker closes promptly in an outage (claiming: %p)", (claims) => {
+test("an idle worker closes promptly in an outage", () => {
   using stage = startStage();
-  const { add, cluster, settle, spawn } = stage;
-  const cutting: Intercept = (body) => {
-    if (claims ? isClaim(body) : isIdle && body.includes('"list"')) own.host.cut(cluster.first);
-    return null;
-  };
-  let isIdle = false;
-  const own = spawn({ intercept: cutting });
-  const worker = settle(own.queue.work(() => {}, { ttlMs: 60_000 }));
+  const { cluster, settle, spawn } = stage;
+  const { host, queue } = spawn();
+  const worker = settle(queue.work(() => {}, { ttlMs: 60_000 }));
   cluster.run(100);
-  isIdle = true;
-  add(1);
-  cluster.run(100);
+  host.cut(cluster.first);
   const startedAtMs = cluster.clock.nowMs;
   settle(worker.close());
-  expect(cluster.clock.nowMs - startedAtMs).toBeLessThan(claims ? 2600 : 600);
+  expect(cluster.clock.nowMs - startedAtMs).toBeLessThan(2600);
 });
 
 test("a job that is claimed while its worker closes is released", () => {
   using stage = startStage();
   const { add, cluster, queue, settle, spawn } = stage;
   let closed: Promise<void> | null = null;
+  let isAdded = false;
   const closing: Intercept = (body) => {
-    if (isClaim(body)) closed = worker.close();
+    if (isClaim(body) && isAdded) closed = worker.close();
     return null;
   };
   const attempts: number[] = [];
   const worker = settle(spawn({ intercept: closing }).queue.work(() => attempts.push(0)));
+  cluster.run(100);
+  isAdded = true;
   add(1);
   cluster.run(100);
   settle(closed);

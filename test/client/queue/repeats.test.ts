@@ -1,14 +1,14 @@
 /** Repeats of `add` and `addMany` with the idempotency key of their error. */
 import { expect, test } from "bun:test";
-import { type Intercept, refusal, startStage, unannounced } from "./queue-stage";
+import { type Intercept, isAdd, refusal, startStage, unannounced } from "./queue-stage";
 
 const range = (length: number) => Array.from({ length }, (_, at) => at);
 
-/** From the `from`th transaction with jobs on, `fail` replaces the response. */
+/** From the `from`th write with jobs on, `fail` replaces the response. */
 function failing(from: number, fail: (send: () => Promise<Response>) => Promise<Response>) {
   let count = 0;
   const intercept: Intercept = (body, send) =>
-    body.includes("/jobs/") && ++count >= from ? fail(send) : null;
+    isAdd(body) && ++count >= from ? fail(send) : null;
   return { intercept };
 }
 const loseResponse = (send) => send().then(() => Promise.reject(TypeError("socket hang up")));
@@ -55,11 +55,11 @@ test.each([
   [2, loseResponse],
   [2, loseRequest],
   [2, () => refusal("forbidden", 403)],
-])("repeats of addMany add each job once (failure in transaction %d)", (from, fail) => {
+])("repeats of addMany add each job once (failure in write %d)", (from, fail) => {
   using stage = setUp();
   const { drain, errorOf, settle, spawn, work } = stage;
   work();
-  const jobs = range(150).map((value) => (value % 2 ? { value } : { value, id: `j${value}` }));
+  const jobs = range(300).map((value) => (value % 2 ? { value } : { value, id: `j${value}` }));
   const producer = spawn(failing(from, fail)).queue;
   const { facts } = errorOf(producer.addMany(jobs, { timeoutMs: 1000 }));
   expect(facts.outcome).toBe("unknown");
@@ -69,14 +69,14 @@ test.each([
   drain();
   const repeat = () => spawn().queue.addMany(jobs, { idempotencyKey });
   const [one, other] = settle(Promise.all([repeat(), repeat()]));
-  expect([other, drain()]).toEqual([one, range(150)]);
-  expect(new Set(one.filter(({ added }) => added).map(({ id }) => id)).size).toBe(150);
+  expect([other, drain()]).toEqual([one, range(300)]);
+  expect(new Set(one.filter(({ added }) => added).map(({ id }) => id)).size).toBe(300);
 });
 
 test("a repeat reports the jobs that existed, under a limit that it cannot see", () => {
-  using stage = setUp({ txnOperationsMax: 8, requestBytesMax: 1024 * 1024 });
+  using stage = setUp({ txnOperationsMax: 128, requestBytesMax: 1024 });
   const { errorOf, queue, settle, spawn } = stage;
-  const jobs = range(20).map((value) => ({ value, id: `${value}` }));
+  const jobs = range(20).map((value) => ({ value: "x".repeat(200), id: `${value}` }));
   settle(queue.addMany([jobs[1], jobs[2], jobs[17]]));
   const { facts } = errorOf(spawn(failing(1, loseRequest)).queue.addMany(jobs, { timeoutMs: 500 }));
   for (const _ of range(2)) {
@@ -99,4 +99,15 @@ test("a refused repeat stays unknown, and one with other jobs adds nothing", () 
   expect(errorOf(queue.addMany([{ value: 1 }, { value: 2 }], key)).message).toContain("not 2");
   expect(errorOf(queue.add(1, { idempotencyKey: "order-7" })).message).toContain("use id");
   expect(settle(queue.counts()).ready).toBe(1);
+});
+
+test("a receipt of 0.14.0 is refused with its reason", () => {
+  using stage = setUp();
+  const hex = "0123456789abcdef".repeat(2);
+  const idempotencyKey = `${hex}@0_1767225600000_1_128_262144_128_1_1w@${hex}@${hex}`;
+  expect(stage.errorOf(stage.queue.add(1, { idempotencyKey }))).toMatchObject({
+    code: "invalid_request",
+    message: expect.stringContaining("a client of 0.14.0"),
+  });
+  expect(stage.settle(stage.queue.counts()).ready).toBe(0);
 });

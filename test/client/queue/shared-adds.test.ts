@@ -1,263 +1,207 @@
-/** Concurrent calls of `add` that share a transaction. */
-import { expect, mock, test } from "bun:test";
+/** Concurrent calls of `add`: the writes that they share, their order and their repeats. */
+import { expect, test } from "bun:test";
 import { JsonText } from "../../../src/client";
-import { BATCHED_BYTES_MAX } from "../../../src/client/model/limits";
-import { SHARED_JOBS_MIN } from "../../../src/client/queue/shared-adds";
-import { type Intercept, refusal, startStage, unannounced } from "./queue-stage";
+import { hangUp, type Intercept, isAdd, refusal, startStage } from "./queue-stage";
 
 const range = (length: number) => Array.from({ length }, (_, at) => at);
-const hangUp = () => Promise.reject(TypeError("socket hang up"));
-const isShared = (body: string) => body.includes("/~added/") && body.includes("/jobs/");
+const jobCounts = (body: string) =>
+  body
+    .split("\n")
+    .filter(isAdd)
+    .map((line) => JSON.parse(line).jobs.length);
+const isShared = (body: string) => jobCounts(body).some((count) => count > 1);
 const onShared = (replace) => ({
   intercept: ((body, send) => (isShared(body) ? replace(send) : null)) as Intercept,
 });
 
-function setUp(limits?) {
-  const stage = startStage(limits);
-  const { client, cluster, queue, requests, settle } = stage;
+function setUp() {
+  const stage = startStage();
+  const { cluster, queue, requests, settle, spawn } = stage;
+  /** Starts a process that has written enough to open a session. */
+  const producer = (options = {}) => {
+    const process = spawn({ batching: true, ...options });
+    for (const at of range(20)) settle(process.client.set("key", at));
+    return process;
+  };
   /** Returns the result or the error of each call. */
   const all = (calls: Promise<unknown>[]) =>
     settle(Promise.all(calls.map((call) => call.catch((error) => error))));
-  const burst = (producer, count = 10, options = {}) =>
-    all(range(count).map((value) => producer.add(value, options)));
+  const burst = (target, count = 10, options = {}) =>
+    all(range(count).map((value) => target.add(value, options)));
   /** Runs the waiting jobs, and returns their values. */
   const drain = () => {
     const runs: unknown[] = [];
-    const worker = settle(queue.work(({ value }) => void runs.push(value)));
+    const worker = settle(queue.work(({ value }) => void runs.push(value), { concurrency: 32 }));
     cluster.run(3000);
     settle(worker.close());
     return runs;
   };
-  const markers = () => settle(client.count("q/delayed/~added/"));
-  const sharedCount = () => requests.filter(isShared).length;
-  return { ...stage, all, burst, drain, markers, sharedCount };
+  /** Returns a function that repeats a failed call of a burst in a new process. */
+  const repeater = (errors) => (value: number) =>
+    spawn().queue.add(value, { idempotencyKey: errors[value].facts.idempotencyKey });
+  const writes = () => requests.flatMap(jobCounts);
+  return { ...stage, all, burst, drain, producer, repeater, writes };
 }
 
-test("a burst shares transactions, and its jobs keep their IDs and their order", () => {
+test.each([true, false])("a burst shares writes and keeps its order (batching: %p)", (batching) => {
   using stage = setUp();
-  const results = stage.burst(stage.spawn().queue, 100);
-  expect(stage.sharedCount()).toBe(2);
+  const { queue } = stage.producer({ batching });
+  const results = stage.all(range(300).map((at) => queue.add(at, at % 2 ? { id: `${at}` } : {})));
+  expect(stage.writes()).toEqual([128, 128, 44]);
   expect(results.every(({ added }) => added)).toBe(true);
   const jobs = stage.all(results.map(({ id }) => stage.queue.get(id)));
-  expect(jobs.map(({ value }) => value)).toEqual(range(100));
-  expect(stage.drain()).toEqual(range(100));
+  expect(jobs.map(({ value }) => value)).toEqual(range(300));
+  expect(stage.drain()).toEqual(range(300));
 });
 
-test.each([
-  ["x", 2],
-  ["日", 5],
-])(
-  "larger jobs of %p share transactions that fit a line of a stream",
-  (character, transactions) => {
-    using stage = setUp();
-    const { queue } = stage.spawn({ batching: true });
-    const values = range(70).map((at) => `${at}${character.repeat(1000)}`);
-    stage.all(values.map((value) => queue.add(value)));
-    const lines = stage.requests.flatMap((body) => body.split("\n")).filter(isShared);
-    expect(lines.length).toBe(transactions);
-    for (const line of lines) expect(Buffer.byteLength(line)).toBeLessThan(BATCHED_BYTES_MAX);
-    expect(stage.drain().toSorted()).toEqual(values.toSorted());
-  },
-);
-
-test("the few calls that do not fit in a shared transaction share a second one", () => {
+test("without a session, the calls share one batch, and later ones share writes", () => {
   using stage = setUp();
-  const { queue } = stage.spawn();
-  const values = range(66);
+  stage.burst(stage.spawn({ batching: true }).queue, 500);
+  expect(jobCounts(stage.requests.find(isAdd))).toEqual(Array(128).fill(1));
+  expect(stage.writes().at(-1)).toBe(500 - 3 * 128);
+  expect(stage.drain()).toEqual(range(500));
+});
+
+test("the calls that are made during a write share the next one", () => {
+  using stage = setUp();
+  const { host, queue } = stage.producer();
+  stage.cluster.first.disk.syncMsMin = 50;
+  stage.all(range(10).map((at) => host.sleep(at).then(() => queue.add(at))));
+  expect(stage.writes()).toEqual([1, 9]);
+});
+
+test("large jobs keep their order, in writes that a proxy accepts", () => {
+  using stage = setUp();
+  const { queue } = stage.producer();
+  const values = range(40).map((at) => `${at}${"日".repeat(10_000)}`);
   stage.all(values.map((value) => queue.add(value)));
-  const lines = stage.requests.flatMap((body) => body.split("\n")).filter(isShared);
-  expect(lines.map((line) => line.split('"q/jobs/').length - 1)).toEqual([63, 3]);
+  expect(stage.writes()).toEqual([17, 17, 6]);
   expect(stage.drain()).toEqual(values);
 });
 
-test("a few calls leave no marker, and bursts leave one until it expires", () => {
-  using stage = setUp();
-  const { queue } = stage.spawn();
-  stage.burst(queue, SHARED_JOBS_MIN - 1);
-  expect(stage.markers()).toBe(0);
-  for (const _ of range(3)) stage.burst(queue, SHARED_JOBS_MIN);
-  const { items } = stage.settle(stage.client.page({ prefix: "q/delayed/~added/" }));
-  expect(items).toHaveLength(1);
-  expect(items[0].expires_in_ms).toBeWithin(14 * 60_000, 15 * 60_000 + 1);
-});
-
 test.each([
-  ["a duplicate", (queue) => queue.add(1, { id: "taken" }), { added: false }],
+  ["a taken ID", (queue) => queue.add(1, { id: "taken" }), { added: false }],
+  ["an ID of the same burst", (queue) => queue.add(1, { id: "3" }), { added: false }],
   ["an oversized job", (queue) => queue.add("x".repeat(2e6)), { code: "too_large" }],
   ["invalid JSON", (queue) => queue.add(new JsonText("1}]")), { code: "invalid_request" }],
   ["an abort", (queue) => queue.add(1, { signal: AbortSignal.abort() }), { code: "aborted" }],
 ])("%s fails no other call", (_, odd, expected) => {
   using stage = setUp();
-  const { queue } = stage.spawn();
+  const { queue } = stage.producer();
   stage.settle(queue.add("first", { id: "taken" }));
-  const results = stage.all(range(21).map((at) => (at === 10 ? odd(queue) : queue.add(at))));
-  expect(results[10]).toMatchObject(expected);
-  expect(stage.sharedCount()).toBeGreaterThan(0);
+  const add = (at: number) => (at === 10 ? odd(queue) : queue.add(at, { id: `${at}` }));
+  expect(stage.all(range(21).map(add))[10]).toMatchObject(expected);
+  expect(Math.max(...stage.writes())).toBeGreaterThanOrEqual(10);
   expect(stage.drain()).toEqual(["first", ...range(21).filter((at) => at !== 10)]);
 });
 
-test("a taken ID does not change the order of a burst", () => {
+test("a value that the schema rejects fails no other call", () => {
   using stage = setUp();
-  stage.settle(stage.queue.add("taken", { id: "3", delayMs: 1e6 }));
-  const runs: unknown[] = [];
-  stage.settle(stage.queue.work(({ value }) => void runs.push(value)));
-  const intercept: Intercept = (_, send) => send().finally(() => producer.host.sleep(5));
-  const producer = stage.spawn({ batching: true, intercept });
-  stage.settle(producer.queue.counts());
-  stage.all(range(100).map((at) => producer.queue.add(at, at === 3 ? { id: "3" } : {})));
-  stage.until(() => runs.length === 99);
-  expect(runs).toEqual(range(100).filter((at) => at !== 3));
+  const validate = (value) => (value === 4 ? { issues: [{ message: "no" }] } : { value });
+  const queue = stage.producer().client.queue("q", { schema: { "~standard": { validate } } });
+  expect(stage.burst(queue)[4]).toMatchObject({ code: "invalid_value" });
+  expect([stage.writes(), stage.drain()]).toEqual([[9], range(10).toSpliced(4, 1)]);
 });
 
-test("a shared transaction omits its results, and adds each job once", () => {
+test("a call does not join a write if it would overtake a call in between", () => {
   using stage = setUp();
-  const { queue } = stage.spawn({ batching: true });
-  stage.settle(queue.counts());
-  for (const _ of range(2)) expect(stage.burst(queue, 100).every(({ added }) => added)).toBe(true);
-  const lines = stage.requests.flatMap((body) => body.split("\n")).filter(isShared);
-  expect(lines).toHaveLength(4);
-  expect(lines.filter((line) => line.includes("omit_results"))).toHaveLength(4);
-  expect(stage.settle(stage.queue.counts()).ready).toBe(200);
+  const { client, queue } = stage.producer();
+  const results = stage.all([
+    ...[queue.add(0), client.set("other", 1), queue.add(1), queue.counts()],
+    ...[queue.add(2), queue.cancel("a"), queue.add(3, { id: "a" }), queue.get("a")],
+  ]);
+  expect([results[3].ready, results[5], results[7].value]).toEqual([2, false, 3]);
+  expect([stage.writes(), stage.drain()]).toEqual([[2, 1, 1], range(4)]);
 });
 
-test("calls with another queue, timeout or signal do not share", () => {
+test("calls with another timeout or signal keep their own, and their order", () => {
   using stage = setUp();
-  const { client, queue } = stage.spawn(onShared(hangUp));
-  const { signal } = new AbortController();
-  const others = [
-    () => client.namespace("n/").queue("q").add(1),
-    () => queue.add(1, { timeoutMs: 900 }),
-    () => queue.add(1, { signal }),
-  ];
-  for (const other of others) {
-    const results = stage.all([...range(10).map((value) => queue.add(value)), other()]);
-    expect(results.map(({ added }) => added === true)).toEqual(range(11).map((at) => at === 10));
-  }
+  const { queue } = stage.producer();
+  const options = [{}, { timeoutMs: 900 }, { signal: new AbortController().signal }];
+  stage.all(range(12).map((at) => queue.add(at, options[(at >> 1) % 3])));
+  expect(jobCounts(stage.requests.find(isAdd))).toEqual(Array(6).fill(2));
+  expect(stage.drain()).toEqual(range(12));
+});
+
+test("a late call keeps its own timeout while it waits for an earlier one", () => {
+  using stage = setUp();
+  let isDown = true;
+  const intercept: Intercept = (body) => (isDown && isAdd(body) ? hangUp() : null);
+  const { host, queue } = stage.producer({ intercept, timeoutMs: 2000 });
+  void host.sleep(2100).then(() => (isDown = false));
+  const results = stage.all([0, 1, 1500].map((at) => host.sleep(at).then(() => queue.add(at))));
+  expect(results.map(({ added }) => added === true)).toEqual([false, false, true]);
+});
+
+test("a lost line does not let the later ones overtake it", () => {
+  using stage = setUp();
+  let isLost = false;
+  const intercept: Intercept = (body, send) => {
+    if (isLost || !isAdd(body)) return null;
+    isLost = true;
+    return send(body.slice(body.indexOf("\n") + 1)).then(hangUp);
+  };
+  stage.burst(stage.producer({ intercept }).queue, 300);
+  expect(stage.drain()).toEqual(range(300));
 });
 
 test.each([
   ["forbidden", 403],
   ["out_of_space", 507],
   ["too_large", 413],
-])("each call sends its own transaction after %s", (code, status) => {
+])("each call sends its own write after %s", (code, status) => {
   using stage = setUp();
-  const results = stage.burst(stage.spawn(onShared(() => refusal(code, status))).queue);
-  expect([stage.sharedCount(), results.filter(({ added }) => added).length]).toEqual([1, 10]);
-  expect(stage.drain()).toEqual(range(10));
+  const results = stage.burst(stage.producer(onShared(() => refusal(code, status))).queue);
+  expect(results.every(({ added }) => added)).toBe(true);
+  expect([stage.writes(), stage.drain()]).toEqual([[10, ...Array(10).fill(1)], range(10)]);
 });
 
-test.each([2, 20])("respects a --max-txn-ops of %d, even if it is hidden", (txnOperationsMax) => {
-  using stage = setUp({ txnOperationsMax, requestBytesMax: 1024 * 1024 });
-  for (const { queue } of [stage.spawn(), stage.spawn({ intercept: unannounced })]) {
-    for (const _ of range(2)) expect(stage.burst(queue, 30).every(({ added }) => added)).toBe(true);
-  }
-  expect(stage.settle(stage.queue.counts()).ready).toBe(120);
-});
-
-test("other processes repeat calls whose response was lost, after their jobs have run", () => {
+test("other processes repeat calls whose response was lost, after their queue was deleted", () => {
   using stage = setUp();
-  const { queue } = stage.spawn(onShared((send) => send().then(hangUp)));
-  const errors = stage.burst(queue, 10, { timeoutMs: 500 });
+  stage.settle(stage.queue.add("taken", { id: "3" }));
+  const { queue } = stage.producer(onShared((send) => send().then(hangUp)));
+  const optionsOf = (at: number) => ({ timeoutMs: 500, ...(at % 2 === 1 && { id: `${at}` }) });
+  const errors = stage.all(range(10).map((at) => queue.add(at, optionsOf(at))));
   expect(errors.map(({ facts }) => facts.outcome)).toEqual(Array(10).fill("unknown"));
-  expect(stage.drain()).toEqual(range(10));
-  const repeat = (value: number) =>
-    stage.spawn().queue.add(value, { idempotencyKey: errors[value].facts.idempotencyKey });
-  const results = stage.all(range(10).map(repeat));
-  expect(new Set(results.filter(({ added }) => added).map(({ id }) => id)).size).toBe(10);
-  expect(stage.drain()).toEqual([]);
-});
-
-test("a repeat is refused once its marker may have expired", () => {
-  using stage = setUp();
-  const { queue } = stage.spawn(onShared((send) => send().then(hangUp)));
-  const [{ facts }] = stage.burst(queue, 10, { timeoutMs: 500 });
-  const key = { idempotencyKey: facts.idempotencyKey };
-  expect(stage.drain()).toEqual(range(10));
-  const late = stage.spawn({ skewMs: 15 * 60_000 }).queue;
-  expect(stage.settle(late.add(0, key)).added).toBe(true);
-  const { items } = stage.settle(stage.client.page({ prefix: "q/delayed/~added/" }));
-  stage.settle(stage.client.delete(items[0].key));
-  const [error] = stage.all([late.add(0, key)]);
-  expect(error).toMatchObject({ code: "session_expired", facts: { outcome: "unknown", ...key } });
-  expect([stage.drain(), stage.markers()]).toEqual([[], 0]);
-});
-
-test.each([
-  ["a random key", 0],
-  ["a session", 20],
-])("with %s, a repeat adds no job again after the queue was deleted", (_, earlierWrites) => {
-  using stage = setUp();
-  const { client, queue } = stage.spawn(onShared((send) => send().then(hangUp)));
-  for (const at of range(earlierWrites)) stage.settle(client.set("key", at));
-  const [{ facts }] = stage.burst(queue, 10, { timeoutMs: 500 });
-  expect(stage.drain()).toEqual(range(10));
+  const ids = stage.settle(stage.queue.page()).items.map(({ id }) => id);
   stage.settle(stage.client.deletePrefix("q/"));
-  const key = { idempotencyKey: facts.idempotencyKey };
-  for (const producer of [queue, stage.spawn().queue]) {
-    const [error] = stage.all([producer.add(0, key)]);
-    expect(error).toMatchObject({ code: "session_expired", facts: { outcome: "unknown", ...key } });
-  }
+  const repeat = ({ facts: { idempotencyKey } }, at: number) =>
+    stage.spawn().queue.add(at, { ...optionsOf(at), idempotencyKey });
+  const expected = ids.slice(1).map((id) => ({ id, added: true }));
+  expect(stage.all(errors.map(repeat))).toEqual(expected.toSpliced(3, 0, { id: "3", added: false }));
   expect(stage.drain()).toEqual([]);
 });
 
-test("a fence outlasts the deletion of the queue", () => {
+test("a repeat fences a shared write that arrives after it", () => {
   using stage = setUp();
   let sendLate: () => Promise<Response>;
   const postpone = (send) => {
     sendLate = send;
     return hangUp();
   };
-  const errors = stage.burst(stage.spawn(onShared(postpone)).queue, 10, { timeoutMs: 500 });
-  const repeat = (value: number) =>
-    stage.spawn().queue.add(value, { idempotencyKey: errors[value].facts.idempotencyKey });
-  stage.settle(repeat(3));
+  const errors = stage.burst(stage.producer(onShared(postpone)).queue, 10, { timeoutMs: 500 });
+  const repeat = stage.repeater(errors);
+  const [first, second] = stage.all([repeat(3), repeat(3)]);
+  expect([first.added, second]).toEqual([true, first]);
   expect(stage.drain()).toEqual([3]);
-  stage.settle(stage.client.deletePrefix("q/"));
   expect(stage.settle(sendLate()).ok).toBe(false);
-  expect(stage.all([repeat(3), repeat(4)])).toMatchObject([{ added: true }, { added: true }]);
-  expect(stage.drain()).toEqual([4]);
+  for (const _ of range(2)) stage.all(range(10).map(repeat));
+  expect(stage.drain().toSorted()).toEqual(range(10).toSpliced(3, 1));
 });
 
-test("a repeat succeeds after an alarm that has refused its fence", () => {
+test("the receipt of a shared write is refused with another job or queue", () => {
   using stage = setUp();
-  const [{ facts }] = stage.burst(stage.spawn(onShared(hangUp)).queue, 10, { timeoutMs: 500 });
+  const errors = stage.burst(stage.producer(onShared(hangUp)).queue, 2, { timeoutMs: 500 });
+  const key = { idempotencyKey: errors[0].facts.idempotencyKey };
+  const refusals = stage.all([stage.queue.add(1, key), stage.client.queue("other").add(0, key)]);
+  expect(refusals.map(({ code }) => code)).toEqual(Array(2).fill("idempotency_mismatch"));
+});
+
+test("a refused repeat of a shared write stays unknown", () => {
+  using stage = setUp();
+  const [{ facts }] = stage.burst(stage.producer(onShared(hangUp)).queue, 10, { timeoutMs: 500 });
+  const intercept: Intercept = (body) => (isAdd(body) ? refusal("out_of_space", 507) : null);
   const key = { idempotencyKey: facts.idempotencyKey };
-  const [, sharedKey] = /\+(.*?)@/.exec(key.idempotencyKey);
-  const { host } = stage.spawn();
-  const refuse = mock(() => refusal("corrupt_alarm", 503));
-  const fetch = (url, init) =>
-    new Headers(init.headers).get("idempotency-key") === sharedKey
-      ? refuse()
-      : host.surroundings.fetch(url, init);
-  const { queue } = stage.spawn({ surroundings: { ...host.surroundings, fetch } });
-  expect(stage.settle(queue.add(0, key)).added).toBe(true);
-  expect(refuse).toHaveBeenCalled();
-  expect(stage.drain()).toEqual([0]);
-});
-
-test("a repeat fences a shared transaction that arrives after it", () => {
-  using stage = setUp();
-  const { client, queue } = stage.spawn(onShared(hangUp));
-  const errors = stage.burst(queue, 10, { timeoutMs: 500 });
-  const late = stage.requests.find(isShared);
-  const repeat = (value: number) =>
-    stage.spawn().queue.add(value, { idempotencyKey: errors[value].facts.idempotencyKey });
-  expect(stage.all([repeat(3), repeat(3)])).toMatchObject([{ added: true }, { added: true }]);
-  expect(stage.drain()).toEqual([3]);
-  expect(stage.settle(stage.client.txn(JSON.parse(late))).succeeded).toBe(false);
-  stage.all(range(10).map(repeat));
-  expect(stage.drain()).toEqual([0, 1, 2, 4, 5, 6, 7, 8, 9]);
-  expect(stage.settle(client.count("q/jobs/"))).toBe(0);
-});
-
-test.each([
-  ["out_of_space", 507],
-  ["corrupt_alarm", 503],
-])("a repeat stays unknown if %s refuses its fence", (code, status) => {
-  using stage = setUp();
-  const [{ facts }] = stage.burst(stage.spawn(onShared(hangUp)).queue, 10, { timeoutMs: 500 });
-  const intercept: Intercept = (body) => (body.includes("~added") ? refusal(code, status) : null);
-  const key = { idempotencyKey: facts.idempotencyKey };
-  const [error] = stage.all([stage.spawn({ intercept }).queue.add(0, { ...key, timeoutMs: 500 })]);
+  const [error] = stage.all([stage.spawn({ intercept }).queue.add(0, key)]);
   expect(error.facts).toMatchObject({ outcome: "unknown", ...key });
 });

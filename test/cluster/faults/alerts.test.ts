@@ -16,7 +16,7 @@ import {
 import { connect } from "node:net";
 import { join } from "node:path";
 import { createClient, UnrecoverableError } from "../../../src/client";
-import { formatPosition } from "../../../src/client/queue/positions";
+import { firstReadyPosition } from "../../../src/model/queue/positions";
 import { CertificateFolder } from "../../../src/program/cli/certs/folder";
 import { COMMIT_FILE, VERSION } from "../../../src/program/process/version";
 import { projectRoot } from "../../architecture/source";
@@ -207,7 +207,7 @@ describe.skipIf(!hasPrometheus)("Prometheus", () => {
           const worker = await queue.work(fail, { onEvent: () => {} });
           await queue.result("fails");
           await worker.close();
-          const anHourAgo = formatPosition(Date.now() - 3_600_000, 0);
+          const anHourAgo = firstReadyPosition(0, Date.now() - 3_600_000);
           await client.set(`${queue.name}/jobs/old`, 2);
           await client.set(`${queue.name}/ready/${anHourAgo}/old`, { attempts: 0 });
           await gauges.refresh();

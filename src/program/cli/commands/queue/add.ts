@@ -7,7 +7,7 @@ import {
   JsonText,
   type NewValue,
 } from "../../../../client/index";
-import { PRIORITY_MAX } from "../../../../client/queue/positions";
+import { PRIORITY_MAX } from "../../../../model/queue/positions";
 import { RequestError } from "../../../../model/errors";
 import { parseStrictJson } from "../../../../model/strict-json";
 import { integerFrom, readWait } from "../../arguments";

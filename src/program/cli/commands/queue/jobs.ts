@@ -4,7 +4,7 @@ import { escapeControls, escapeControlsInLines } from "../../../../base/control-
 import { truncate } from "../../../../base/wording";
 import type { JobStatus } from "../../../../client/index";
 import { describeFailure, take } from "../../../../client/overview/queue-status";
-import { JOB_STATES } from "../../../../client/queue/options";
+import { JOB_STATES } from "../../../../model/queue/requests";
 import { readPositive } from "../../arguments";
 import { type Context, printNote, printResult, type Run } from "../../context";
 import { formatAge, formatProcess } from "../../format";

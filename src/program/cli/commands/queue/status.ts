@@ -2,8 +2,7 @@
 import type { CommandUnknownOpts } from "@commander-js/extra-typings";
 import type { QueueStatus, WorkerStatus } from "../../../../client/index";
 import { findQueues } from "../../../../client/overview/find-queues";
-import { readQueueStatuses } from "../../../../client/overview/queue-status";
-import { type Context, printNote, printResult, type Run } from "../../context";
+import { type Context, printResult, type Run } from "../../context";
 import { EXIT, UsageError } from "../../exit-codes";
 import { formatAge, formatProcess } from "../../format";
 import { type Column, renderTable } from "../../table";
@@ -86,25 +85,16 @@ function renderQueues(rows: readonly QueueRow[], context: Context): string {
 export async function listQueues(
   context: Context,
   prefix: string,
-  { prometheus, scan }: ListOptions,
+  { prometheus }: ListOptions,
 ): Promise<number> {
   const { client, isJson, signal, wallMs } = context;
   if (prometheus && isJson) throw new UsageError("pass either --prometheus or --json, not both");
-  const keysMax = scan ? Number.POSITIVE_INFINITY : undefined;
-  const { isComplete, names } = await findQueues(client, { prefix, keysMax, signal });
-  const statuses = await readQueueStatuses(client, names, { signal });
+  const statuses = await findQueues(client, { prefix, signal });
   const items = statuses.map((status) => statusToJson(status, wallMs()));
-  await printResult(context, { items, complete: isComplete }, () =>
+  await printResult(context, { items, complete: true }, () =>
     prometheus ? formatMetrics(statuses, wallMs()) : renderQueues(items, context),
   );
-  if (isComplete) return EXIT.ok;
-  printNote(
-    context,
-    "there are too many keys to search them all, so a queue may be missing; " +
-      "use balsa queue list with a longer prefix or with --scan",
-  );
-  // No person reads that note during a scrape, and a missing queue would never raise an alert.
-  return prometheus ? EXIT.failed : EXIT.ok;
+  return EXIT.ok;
 }
 
 async function show(context: Context, name: string): Promise<undefined> {

@@ -32,9 +32,9 @@ function QueueList({ prefix }: { readonly prefix: Signal<string> }) {
   const { cluster } = usePage();
   const rights = cluster.rights.value;
   const found = useRead(rights && prefix.value, turnOf(SEARCH_REFRESH_MS), () =>
-    findQueues(cluster.client(), { prefix: prefix.peek() }),
+    findQueues(cluster.client(), { prefix: prefix.peek(), countsOnly: true }),
   );
-  const names = found.body?.names ?? [];
+  const names = found.body?.map(({ name }) => name) ?? [];
   const shown = names.slice(0, QUEUES_SHOWN);
   const statuses = useRead(
     found.body ? JSON.stringify(shown) : null,
@@ -69,11 +69,6 @@ function QueueList({ prefix }: { readonly prefix: Signal<string> }) {
           <a href={queueHash({ name: prefix.value, state: "ready" })}>
             Open the queue {escapeKey(prefix.value)}
           </a>
-        </p>
-      )}
-      {found.body?.isComplete === false && (
-        <p class="aside">
-          There are too many keys to search them all. Type the name of a queue that is missing.
         </p>
       )}
       {readLimit !== null && <p class="aside">{readLimit}</p>}

@@ -1,5 +1,12 @@
-/** The error that makes a job a dead letter, and what a dead letter records about its failure. */
+/** The error that makes a job a dead letter, and the description of what a handler has thrown. */
 import { isError, messageOf } from "../../base/thrown";
+import {
+  CAUSES_MAX,
+  ERROR_LENGTH_MAX,
+  type ErrorSummary,
+  type JobError,
+  shortenError,
+} from "../../model/queue/failures";
 
 /** Marks the error, because a program can load two copies of the class, or rename a subclass. */
 const UNRECOVERABLE = Symbol.for("balsa.unrecoverable");
@@ -26,62 +33,16 @@ UnrecoverableError.prototype.name = "UnrecoverableError";
 export const isUnrecoverable = (thrown: unknown): boolean =>
   fieldOf(thrown, UNRECOVERABLE) === true;
 
-/** One error. Its texts are shortened to fit. */
-export interface ErrorSummary {
-  /** Such as `TypeError`. It is absent if the thrown value had none. */
-  readonly name?: string;
-  readonly message: string;
-  /** Such as `ECONNREFUSED`. */
-  readonly code?: string;
+/** Describes anything that a handler can throw, with no more text than a dead letter keeps. */
+export function toJobError(thrown: unknown): JobError {
+  const { message: error, ...names } = summaryOf(thrown);
+  const causes = causesOf(thrown, CAUSES_MAX).map(summaryOf);
+  return shortenError({ error, ...names, stack: textOf(thrown, "stack"), causes });
 }
 
-/** The last failure of a job. */
-export interface Failure extends Omit<ErrorSummary, "message"> {
-  /** The message of the error, up to 1,000 characters, or its name if it has no message. */
-  readonly error: string;
-  /** Up to 4,000 characters of the stack trace. */
-  readonly stack?: string;
-  /** The first five errors in `cause`, and in `errors` of an `AggregateError`, outermost first. */
-  readonly causes?: readonly ErrorSummary[];
-  /** The wall time of the failure, in ms since the epoch. */
-  readonly failedAtMs: number;
-}
-
-/** The longest message. The other texts are bounded in proportion. */
-export const ERROR_LENGTH_MAX = 1_000;
-const CAUSES_MAX = 5;
-
-/**
- * Returns the value of `dead/ID` for anything that a handler can throw. If a node refuses its size,
- * call it again with a smaller `lengthMax`. At 0, it has no text.
- */
-export function deadLetterState(
-  thrown: unknown,
-  attempts: number,
-  nowMs: number,
-  lengthMax = ERROR_LENGTH_MAX,
-): Failure & { readonly attempts: number } {
-  const { message: error, ...rest } = summaryOf(thrown, lengthMax);
-  const stack = shortened(fieldOf(thrown, "stack"), 4 * lengthMax);
-  const count = Math.ceil((CAUSES_MAX * lengthMax) / ERROR_LENGTH_MAX);
-  const causes = causesOf(thrown, count).map((cause) => summaryOf(cause, lengthMax / 2));
-  const details = { ...rest, ...(stack && { stack }), ...(causes.length > 0 && { causes }) };
-  return { attempts, error, failedAtMs: Math.floor(nowMs), ...details };
-}
-
-/** Returns the failure in the value of `dead/ID`, or null if no worker wrote that value. */
-export function parseFailure(value: unknown): Failure | null {
-  const { causes, code, error, failedAtMs, name, stack } = Object(value);
-  if (typeof error !== "string" || typeof failedAtMs !== "number") return null;
-  const details = { ...(name && { name }), ...(code && { code }), ...(stack && { stack }) };
-  return { error, failedAtMs, ...details, ...(Array.isArray(causes) && { causes }) };
-}
-
-function summaryOf(thrown: unknown, lengthMax: number): ErrorSummary {
-  const name = shortened(fieldOf(thrown, "name"), lengthMax / 10);
-  const code = shortened(fieldOf(thrown, "code"), lengthMax / 10);
-  const message = shortened(describe(thrown), lengthMax) || name;
-  return { ...(name && { name }), message, ...(code && { code }) };
+function summaryOf(thrown: unknown): Required<ErrorSummary> {
+  const name = textOf(thrown, "name");
+  return { name, message: describe(thrown) || name, code: textOf(thrown, "code") };
 }
 
 /** Returns the message of an error. An object without one is shown as JSON. */
@@ -138,7 +99,7 @@ function fieldOf(thrown: unknown, name: PropertyKey): unknown {
   }
 }
 
-const shortened = (text: unknown, lengthMax: number): string =>
-  typeof text === "string" || typeof text === "number"
-    ? `${text}`.slice(0, lengthMax).toWellFormed()
-    : "";
+function textOf(thrown: unknown, name: string): string {
+  const field = fieldOf(thrown, name);
+  return typeof field === "string" || typeof field === "number" ? `${field}` : "";
+}

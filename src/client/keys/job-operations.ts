@@ -1,0 +1,96 @@
+/** The operations of a transaction that add and change the jobs of a queue. */
+import { JOB_LEVEL } from "../../model/levels";
+import { queueKey } from "../../model/queue/keys";
+import { formatTtl } from "../arguments/ttl";
+import type { Calls } from "../calls/calls";
+import { BalsaError, isClientError } from "../model/errors";
+import type { NewValue } from "../model/values";
+import { type Access, keyAccess } from "../order/call-index";
+
+interface Delay {
+  /** It starts at the commit. With 0 or less, the job is ready at once. */
+  readonly delayMs?: number | undefined;
+  /** The same as a duration, such as "30m". */
+  readonly delay?: string | undefined;
+}
+
+export interface AddJobOperation extends Delay {
+  readonly queue: string;
+  readonly value: NewValue | object;
+  readonly id?: string | undefined;
+  readonly priority?: number | undefined;
+  /** `true` for the default of 24 hours, or a duration. */
+  readonly once?: boolean | string | undefined;
+  readonly onceMs?: number | undefined;
+  /** Cancels the job with this `id` first. */
+  readonly replace?: boolean | undefined;
+}
+
+export interface CancelJobOperation {
+  readonly queue: string;
+  readonly id: string;
+  /** The job's `revision`. The operation spares a later job with the same ID. */
+  readonly if_revision?: number | undefined;
+  readonly if_state?: "waiting" | "dead" | undefined;
+}
+
+export interface RescheduleJobOperation extends CancelJobOperation, Delay {}
+
+export type JobOperation =
+  | { readonly add_job: AddJobOperation }
+  | { readonly cancel_job: CancelJobOperation }
+  | { readonly reschedule_job: RescheduleJobOperation };
+
+const DELAY_FIELDS = ["delayMs", "delay"];
+const CHANGE_FIELDS = ["queue", "id", "if_revision", "if_state"];
+const ADD_FIELDS = ["queue", "value", "encoding", "id", "priority", "once", "onceMs", "replace"];
+
+/** The fields that each operation accepts. */
+export const JOB_OPERATIONS: ReadonlyMap<string, readonly string[]> = new Map([
+  ["add_job", [...ADD_FIELDS, ...DELAY_FIELDS]],
+  ["cancel_job", CHANGE_FIELDS],
+  ["reschedule_job", [...CHANGE_FIELDS, ...DELAY_FIELDS]],
+]);
+
+/** Translates the numbers of milliseconds into the durations of the HTTP API. */
+export function withDurations(job: Pick<AddJobOperation, "delayMs" | "onceMs">): object {
+  const { delayMs, onceMs, ...rest } = job;
+  return {
+    ...rest,
+    ...(delayMs !== undefined && { delay: delayMs <= 0 ? "0s" : formatTtl(delayMs, "delayMs") }),
+    ...(onceMs !== undefined && { once: formatTtl(onceMs, "onceMs") }),
+  };
+}
+
+/** Orders the calls on one job. */
+export const jobAccess = (queue: string, id: string, isWrite = false): Access =>
+  keyAccess(queueKey(queue, "jobs", id), isWrite);
+
+/**
+ * The node chooses the keys of a new job, so these stand for them. They order the adds to a queue
+ * among themselves, and with the calls on its prefixes.
+ */
+export const tailAccesses = (queue: string): Access[] =>
+  (["jobs", "ready", "delayed"] as const).map((folder) => keyAccess(queueKey(queue, folder), true));
+
+export function jobOperationAccesses(name: string, operation: unknown): Access[] {
+  const { id, queue } = Object(operation);
+  const own = typeof id === "string" ? [jobAccess(queue, id, true)] : [];
+  return name === "add_job" ? [...tailAccesses(queue), ...own] : own;
+}
+
+/**
+ * Returns `not_enabled` if a request on a queue has failed because the node is too old to know it.
+ * Returns any other error unchanged.
+ */
+export function explainOldNode<Thrown>(calls: Calls, error: Thrown): Thrown {
+  if (!isClientError(error)) return error;
+  const { code, facts } = error;
+  const level = calls.supportOf(facts.endpoint).announcement?.level ?? JOB_LEVEL;
+  const isUnknownRoute = code === "not_found" || code === "method_not_allowed";
+  if (!isUnknownRoute && !(code === "invalid_request" && level < JOB_LEVEL)) return error;
+  const detail =
+    `job queues need cluster level ${JOB_LEVEL}: ` +
+    `upgrade all nodes before their clients (${facts.detail})`;
+  return new BalsaError("not_enabled", { ...facts, detail }) as Thrown;
+}
