@@ -29,6 +29,8 @@ export interface Orphans {
 }
 
 export class QueueWaiters implements Module {
+  /** How many wakes this node has sent. The test kit sees by it that a client is about to act. */
+  wakeCount = 0;
   readonly #options: QueueWaitersOptions;
   readonly #changes: QueueChanges;
   readonly #queues = new Map<Key, WaitingWorkers>();
@@ -46,8 +48,13 @@ export class QueueWaiters implements Module {
   /** Wakes a worker whenever it should send a request. Returns a function that ends that. */
   add(queue: Key, waiter: Waiter): () => void {
     const workers = this.#follow(queue);
-    workers.add(waiter);
-    return () => workers.remove(waiter);
+    const wake: Waiter["wake"] = (reason) => {
+      this.wakeCount++;
+      waiter.wake(reason);
+    };
+    const counted = { ...waiter, wake };
+    workers.add(counted);
+    return () => workers.remove(counted);
   }
 
   /** Returns null if there are none, or if another request is ending them. */

@@ -181,12 +181,23 @@ export class TimeDriver {
   #runEvents(untilMs: number): void {
     const cluster = this.#cluster;
     do {
+      const wakes = this.#countWakes();
       cluster.step(Math.min(untilMs, this.#nowMs + CLUSTER_TIME_STEP_MS));
+      // A node's timer wakes a worker for a due job. Only a microtask turns that into traffic.
+      if (this.#countWakes() !== wakes) this.onTraffic();
       // Heartbeats also do this, but they are rare here, and TTLs would end late.
       cluster.leader()?.running?.actor.parts.time.advance();
       const isIdle = this.#nowMs > this.#trafficAtMs + IDLE_MS;
       if (isIdle && this.#sleepers.size > 0) skipIdleTime(this.#network);
     } while (untilMs - this.#nowMs >= TICK_MS && this.#nowMs > this.#trafficAtMs + QUIET_MS);
+  }
+
+  #countWakes(): number {
+    let count = 0;
+    for (const { running } of this.#cluster.nodes) {
+      count += running?.actor.parts.queueWaiters.wakeCount ?? 0;
+    }
+    return count;
   }
 
   /** Returns the time up to which events may run now. */
