@@ -1,9 +1,10 @@
 /** Reads jobs and their values separately, for a table that must not load large values. */
+
+import { queueKey } from "../../model/queue/keys";
 import type { Client } from "../client";
 import type { KeyValue } from "../model/responses";
-import { type JobStatus, readJobPage } from "../queue/reads";
-import { queueKey } from "../../model/queue/keys";
 import type { JobPageOptions } from "../queue/options";
+import { type JobStatus, readJobPage } from "../queue/reads";
 
 export type JobRow = Omit<JobStatus, "value">;
 

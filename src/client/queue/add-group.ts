@@ -125,7 +125,10 @@ export class AddGroup {
       (member.validating === null) === (first.validating === null) &&
       order.calls.runtime.nowMs() - startedAtMs <=
         GATHERING_TIMEOUT_SHARE * (endsAtMs - startedAtMs) &&
-      order.mayShare(turn, job.id === null ? tail : [...tail, jobAccess(this.queue.name, job.id, true)]);
+      order.mayShare(
+        turn,
+        job.id === null ? tail : [...tail, jobAccess(this.queue.name, job.id, true)],
+      );
     if (!mayJoin) return false;
     members.push(member);
     this.include(job);
@@ -141,7 +144,10 @@ export class AddGroup {
       const options = await this.waitForTurn();
       const [only, second] = this.members;
       if (second !== undefined) await this.sendShared(options);
-      else only?.resolve(await only.call.send((jobs, repeated) => this.write(jobs, repeated, options)));
+      else
+        only?.resolve(
+          await only.call.send((jobs, repeated) => this.write(jobs, repeated, options)),
+        );
     } catch (error) {
       this.close();
       const isShared = this.members.length > 1;
@@ -236,7 +242,9 @@ export class AddGroup {
     try {
       results = (await queue.keyCalls.sendCall(keyedCall, options, turn)).jobs;
     } catch (error) {
-      const { outcome, retryable } = isClientError(error) ? error.facts : { outcome: null, retryable: false };
+      const { outcome, retryable } = isClientError(error)
+        ? error.facts
+        : { outcome: null, retryable: false };
       if (outcome !== "not_applied" || retryable) throw error;
       return this.sendSeparately();
     }

@@ -34,11 +34,14 @@ function outcomeOf({ attempt, id, token }: Claim, ending: Ending, failed: Outcom
 
 /** The work is done, so a result that cannot be stored must not make the job run again. */
 export function completed(claim: Claim, returned: unknown): Outcome {
-  const withFields = (fields: object) => outcomeOf(claim, { outcome: "completed", ...fields }, null);
+  const withFields = (fields: object) =>
+    outcomeOf(claim, { outcome: "completed", ...fields }, null);
   if (returned === undefined) return withFields({});
   try {
     const result = parseValue(storable(returned));
-    return withFields(isBytes(result) ? { result: toBase64(result), encoding: "base64" } : { result });
+    return withFields(
+      isBytes(result) ? { result: toBase64(result), encoding: "base64" } : { result },
+    );
   } catch (error) {
     return withFields({ result_error: shortenText(messageOf(error), ERROR_LENGTH_MAX) });
   }
@@ -46,7 +49,8 @@ export function completed(claim: Claim, returned: unknown): Outcome {
 
 /** A `delayMs` of null gives the job up, and undefined selects the backoff. */
 export function failed(claim: Claim, error: unknown, delayMs: number | null | undefined): Outcome {
-  const next = delayMs === null || isUnrecoverable(error) ? { dead: true as const } : { delay_ms: delayMs };
+  const next =
+    delayMs === null || isUnrecoverable(error) ? { dead: true as const } : { delay_ms: delayMs };
   return outcomeOf(claim, { outcome: "failed", ...toJobError(error), ...next }, { error });
 }
 

@@ -53,7 +53,9 @@ export function parseReceipt(text: unknown, queue: string, jobs: readonly string
   }
   const [, key = "", count, index, jobsMax, bytesMax, progress = "", seed = ""] = match;
   if (Number(count) !== jobs.length) {
-    throw invalidRequestError(`idempotencyKey is from a call with ${count} jobs, not ${jobs.length}`);
+    throw invalidRequestError(
+      `idempotencyKey is from a call with ${count} jobs, not ${jobs.length}`,
+    );
   }
   const added: boolean[] = [];
   for (const [, length, letter] of progress.matchAll(/(\d+)(.)/g)) {

@@ -13,7 +13,13 @@
 
 import { TXN_OPERATIONS_MAX } from "../../model/limits";
 import { parseFailure } from "../../model/queue/failures";
-import { FOLDER, queueKey, STATE_FOLDERS, type StateFolder, splitState } from "../../model/queue/keys";
+import {
+  FOLDER,
+  queueKey,
+  STATE_FOLDERS,
+  type StateFolder,
+  splitState,
+} from "../../model/queue/keys";
 import { firstReadyPosition, isPriority, readyPosition, timeOf } from "../../model/queue/positions";
 import { KEPT_JOBS_FOLDER } from "../../model/usage";
 import type { Operation, Txn } from "../keys/txn";

@@ -6,7 +6,6 @@
  * there has the priority.
  */
 import { isClientError, type KeyValue } from "../../client/index";
-import { priorityOf } from "../../model/queue/positions";
 import {
   asStates,
   type JobState,
@@ -15,6 +14,7 @@ import {
   releasedState,
 } from "../../client/queue/restore";
 import { queueKey, splitState } from "../../model/queue/keys";
+import { priorityOf } from "../../model/queue/positions";
 import type { Context } from "./context";
 
 /** One transaction claims fewer jobs than this. */

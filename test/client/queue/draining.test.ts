@@ -73,9 +73,7 @@ function startOrder(
   for (const _ of range(workers)) {
     const { client, host } = stage.spawn();
     const handler = ({ id }) => host.sleep(5).then(() => onStarted(started.push(id)));
-    void client
-      .queue("q")
-      .work(handler, { backoffMs: 0, onEvent() {} });
+    void client.queue("q").work(handler, { backoffMs: 0, onEvent() {} });
   }
   stage.until(() => started.length >= 60);
   return started;

@@ -39,7 +39,10 @@ test.each([
   stage.cluster.run(2000);
   expect(stage.runs).toEqual([0, 1, 2].map((value) => [value, 1]));
   const ends = stage.events.filter((type) => type !== "started");
-  expect([ends, stage.counts()]).toEqual([["completed", "dead", "completed"], { ...EMPTY, dead: 1 }]);
+  expect([ends, stage.counts()]).toEqual([
+    ["completed", "dead", "completed"],
+    { ...EMPTY, dead: 1 },
+  ]);
 });
 
 test("a copy of a request that has claimed a job takes no second one", () => {
@@ -92,7 +95,10 @@ test("a canceled handler keeps its slot until it returns", () => {
   using stage = setUp();
   const { promise, resolve } = Promise.withResolvers();
   const [{ id }] = stage.add(2);
-  stage.work(() => null, ({ value }) => value === 0 && promise);
+  stage.work(
+    () => null,
+    ({ value }) => value === 0 && promise,
+  );
   stage.cluster.run(100);
   stage.settle(stage.queue.cancel(id));
   stage.cluster.run(1000);
@@ -104,7 +110,9 @@ test("a canceled handler keeps its slot until it returns", () => {
 test("a job that is canceled just before its completion is reported as abandoned", () => {
   using stage = setUp();
   const [{ id }] = stage.add(1);
-  stage.work((body, send) => (body.includes("completed") ? stage.queue.cancel(id).then(send) : null));
+  stage.work((body, send) =>
+    body.includes("completed") ? stage.queue.cancel(id).then(send) : null,
+  );
   stage.cluster.run(200);
   expect(stage.events).toEqual(["started", "abandoned"]);
 });

@@ -70,28 +70,21 @@ test.each([0, 200])("a retry after %d ms precedes jobs with a higher number", (b
   expect(started).toEqual(backoffMs === 0 ? [2, 2, 7, 7, 7] : [2, 7, 2, 7, 7]);
 });
 
-test.each([1, 3])(
-  "an urgent job that a handler adds gets the next of %d slots",
-  (concurrency) => {
-    using stage = startStage();
-    stage.settle(stage.queue.addMany(Array(12).fill({ priority: 5, value: "bulk" })));
-    const { queue } = stage.spawn();
-    const started: string[] = [];
-    let adding: Promise<unknown> | undefined;
-    const handler = async ({ attempt, value }) => {
-      started.push(`${value} ${attempt}`);
-      adding ??= queue.add("urgent");
-      await adding;
-    };
-    stage.settle(queue.work(handler, { concurrency }));
-    stage.until(() => started.length === 13);
-    expect(started).toEqual(
-      Array(12)
-        .fill("bulk 1")
-        .toSpliced(concurrency, 0, "urgent 1"),
-    );
-  },
-);
+test.each([1, 3])("an urgent job that a handler adds gets the next of %d slots", (concurrency) => {
+  using stage = startStage();
+  stage.settle(stage.queue.addMany(Array(12).fill({ priority: 5, value: "bulk" })));
+  const { queue } = stage.spawn();
+  const started: string[] = [];
+  let adding: Promise<unknown> | undefined;
+  const handler = async ({ attempt, value }) => {
+    started.push(`${value} ${attempt}`);
+    adding ??= queue.add("urgent");
+    await adding;
+  };
+  stage.settle(queue.work(handler, { concurrency }));
+  stage.until(() => started.length === 13);
+  expect(started).toEqual(Array(12).fill("bulk 1").toSpliced(concurrency, 0, "urgent 1"));
+});
 
 test("the jobs of one claim start in the order of their priorities", () => {
   using stage = startStage();

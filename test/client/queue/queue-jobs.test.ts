@@ -257,8 +257,13 @@ describe("txn", () => {
         { id: "a", added: true },
       ]);
       const moved = await send({ reschedule_job: { ...job, delayMs: HOUR } });
-      expect([moved, await queue.get("a")]).toMatchObject([[{ changed: true }], { dueAtMs: dueIn(HOUR) }]);
-      expect(await send({ cancel_job: { ...job, if_state: "dead" } })).toEqual([{ changed: false }]);
+      expect([moved, await queue.get("a")]).toMatchObject([
+        [{ changed: true }],
+        { dueAtMs: dueIn(HOUR) },
+      ]);
+      expect(await send({ cancel_job: { ...job, if_state: "dead" } })).toEqual([
+        { changed: false },
+      ]);
       expect(await send({ cancel_job: job })).toEqual([{ changed: true }]);
       const refused = [{ value: "text" }, { value: 1, dealy: "1s" }].map((fields) =>
         failureOf(send({ add_job: { ...job, ...fields } })),

@@ -7,8 +7,7 @@ const range = (length: number) => Array.from({ length }, (_, at) => at);
 /** From the `from`th write with jobs on, `fail` replaces the response. */
 function failing(from: number, fail: (send: () => Promise<Response>) => Promise<Response>) {
   let count = 0;
-  const intercept: Intercept = (body, send) =>
-    isAdd(body) && ++count >= from ? fail(send) : null;
+  const intercept: Intercept = (body, send) => (isAdd(body) && ++count >= from ? fail(send) : null);
   return { intercept };
 }
 const loseResponse = (send) => send().then(() => Promise.reject(TypeError("socket hang up")));

@@ -168,7 +168,9 @@ test("other processes repeat calls whose response was lost, after their queue wa
   const repeat = ({ facts: { idempotencyKey } }, at: number) =>
     stage.spawn().queue.add(at, { ...optionsOf(at), idempotencyKey });
   const expected = ids.slice(1).map((id) => ({ id, added: true }));
-  expect(stage.all(errors.map(repeat))).toEqual(expected.toSpliced(3, 0, { id: "3", added: false }));
+  expect(stage.all(errors.map(repeat))).toEqual(
+    expected.toSpliced(3, 0, { id: "3", added: false }),
+  );
   expect(stage.drain()).toEqual([]);
 });
 

@@ -7,8 +7,8 @@ import {
   JsonText,
   type NewValue,
 } from "../../../../client/index";
-import { PRIORITY_MAX } from "../../../../model/queue/positions";
 import { RequestError } from "../../../../model/errors";
+import { PRIORITY_MAX } from "../../../../model/queue/positions";
 import { parseStrictJson } from "../../../../model/strict-json";
 import { integerFrom, readWait } from "../../arguments";
 import { type Context, printNote, printResult, type Run } from "../../context";
