@@ -341,6 +341,18 @@ test("retention keeps the first backup of each of the last days that have one", 
   expect(retainedHours([...hourly, 9000, 9001, 9002, 9003])).toEqual([72, 96, 9000, 9002, 9003]);
 });
 
+test("a failed upload never becomes the backup that is kept for its day", () => {
+  const backups = [];
+  for (const [at, hour] of [1, 2, 3, 25].entries()) {
+    const position = { revision: at, lastIndex: at };
+    backups.push(nextBackup("balsa-c-", backups.at(-1) ?? null, position, hour * 3_600_000));
+  }
+  const names = backups.map(({ name }) => name);
+  const [failed, , third] = names;
+  const expired = findExpired(names, backups.at(-1), { keep: 1, keepDays: 2 }, [failed]);
+  expect(expired).toEqual([third, failed]);
+});
+
 const DRILL = "balsa-drill-01-000001-19700101T000005Z-r90-i90.backup";
 
 test("an idle cluster reveals another one within a minute, with a single backup", async () => {
