@@ -2,8 +2,10 @@
  * `npm run bench` compares Balsa with etcd and Redis on this machine; see `README.md`. It exits
  * with 1 if a request failed or an unexpected election occurred, and with 2 if it cannot start.
  */
+
 import { existsSync } from "node:fs";
 import { tmpdir } from "node:os";
+import { exitOnHelp } from "../scripts/usage";
 import { balsaAndEtcd, type Contender, commitsAgainst } from "./contenders";
 import { REVISION_ROWS } from "./figures";
 import { type BenchFlags, readFlags, USAGE } from "./flags";
@@ -85,6 +87,7 @@ function exitWithError(reason: string): never {
 }
 
 function readFlagsOrExit(): BenchFlags {
+  exitOnHelp(USAGE);
   try {
     return readFlags(process.argv.slice(2));
   } catch (error) {

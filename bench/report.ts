@@ -3,14 +3,13 @@
  * the pages from the published results. With `--check`, it only compares the run with the published
  * one, and exits with 1 if a headline ratio is outside its spread.
  */
+import { exitOnHelp, exitWithUsage } from "../scripts/usage";
 import { publish, RESULTS_FILE, writePages } from "./pages";
 import { findFlaw, findObstacle, type Results } from "./results";
 import { compareRuns } from "./tables";
 
-function exitWithError(reason: string): never {
-  console.error(`${reason}\nusage: npm run bench:report -- [[--check] FILE]`);
-  process.exit(2);
-}
+const USAGE = "usage: npm run bench:report -- [[--check] FILE]";
+const exitWithError: (reason: string) => never = (reason) => exitWithUsage(reason, USAGE);
 
 async function readResults(path: string): Promise<Results> {
   const results = await Bun.file(path)
@@ -19,6 +18,7 @@ async function readResults(path: string): Promise<Results> {
   return Array.isArray(results?.samples) ? results : exitWithError(`${path} holds no results`);
 }
 
+exitOnHelp(USAGE);
 const words = process.argv.slice(2);
 const [path, ...others] = words.filter((word) => word !== "--check");
 if (others.length > 0) exitWithError("too many arguments");

@@ -1,4 +1,5 @@
 /** The command line of the scripts that build a binary. */
+import { exitOnHelp, exitWithUsage } from "./usage";
 
 export interface BuildArguments {
   readonly isNative: boolean;
@@ -8,13 +9,13 @@ export interface BuildArguments {
 
 /** Reads the arguments of an npm script, or exits with a usage error. */
 export function readBuildArguments(script: string): BuildArguments {
+  const usage = `usage: npm run ${script} [target], or npm run ${script} -- --native`;
+  exitOnHelp(usage);
   const args = process.argv.slice(2);
   const isNative = args.includes("--native");
   const targets = args.filter((arg) => arg !== "--native");
   const problem = findProblem({ isNative, targets });
-  if (problem === null) return { isNative, targets };
-  console.error(`${problem}\nusage: npm run ${script} [target], or npm run ${script} -- --native`);
-  process.exit(2);
+  return problem === null ? { isNative, targets } : exitWithUsage(problem, usage);
 }
 
 function findProblem({ isNative, targets }: BuildArguments): string | null {

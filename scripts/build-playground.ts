@@ -2,16 +2,19 @@
  * `npm run build:playground [folder]` writes the playground as static files, which work under any
  * path of any web server. The default folder is `dist/playground`.
  */
+
 import { join, resolve } from "node:path";
 import { PLAYGROUND_PATH, PLAYGROUND_POLICY } from "../src/api/rest/dashboard/assets";
 import { LicenseNotices, NOTICES_FILE } from "../src/program/pages/license-notices";
 import { buildPlayground } from "../src/program/pages/static-files";
+import { exitOnHelp, exitWithUsage } from "./usage";
 
+const USAGE = "usage: npm run build:playground [folder]";
+
+exitOnHelp(USAGE);
 const [given, ...excess] = process.argv.slice(2);
-if (given?.startsWith("-") || excess.length > 0) {
-  console.error("usage: npm run build:playground [folder]");
-  process.exit(2);
-}
+if (given?.startsWith("-")) exitWithUsage(`unknown option ${given}`, USAGE);
+if (excess.length > 0) exitWithUsage("too many arguments", USAGE);
 // npm runs scripts in the package's root, and reports the caller's directory in INIT_CWD.
 const folder =
   given === undefined

@@ -2,10 +2,12 @@
  * Generates the diagram and table of each statechart in `src/machines/README.md`. `bun
  * scripts/chart.ts` checks that they are up to date, and `--write` updates them.
  */
+
 import { join } from "node:path";
 import type { AnyStateMachine } from "xstate";
 import { charts } from "../src/machines/chart/charts";
 import { drawChart, tabulateChart } from "../src/machines/chart/markdown";
+import { readOptions } from "./usage";
 
 export const readmePath = join(import.meta.dir, "../src/machines/README.md");
 
@@ -30,9 +32,10 @@ function renderSection(name: string, machine: AnyStateMachine): string {
 }
 
 if (import.meta.main) {
+  const { write } = readOptions("usage: npm run chart", { write: { type: "boolean" } });
   const page = await Bun.file(readmePath).text();
   const drawn = withCharts(page);
-  if (process.argv.includes("--write")) await Bun.write(readmePath, drawn);
+  if (write) await Bun.write(readmePath, drawn);
   else if (page !== drawn) {
     console.error(`${readmePath} is out of date; run npm run chart`);
     process.exitCode = 1;

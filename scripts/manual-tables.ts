@@ -3,9 +3,9 @@
  * a table with the lines `<!-- generated: NAME -->` and `<!-- end of generated -->`.
  * `--print NAME` prints one table instead.
  */
+
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { parseArgs } from "node:util";
 import { FLAGS } from "../src/program/config/config";
 import { RECOVER_FLAGS } from "../src/program/config/flags";
 import { callsTable } from "./manual-tables/calls";
@@ -14,6 +14,7 @@ import { clientErrorsTable, httpErrorsTable, nodeErrorsTable } from "./manual-ta
 import { limitsTable } from "./manual-tables/limits";
 import { etcdMetricsTable, metricsTable, routesTable } from "./manual-tables/served";
 import { root } from "./manual-tables/source";
+import { readOptions } from "./usage";
 
 type Generator = () => string | Promise<string>;
 
@@ -69,7 +70,8 @@ function lookUp<Value>(tables: ReadonlyMap<string, Value>, name: string): Value 
 }
 
 if (import.meta.main) {
-  const { print } = parseArgs({ options: { print: { type: "string" } } }).values;
+  const usage = "usage: npm run generate -- [--print TABLE]";
+  const { print } = readOptions(usage, { print: { type: "string" } });
   if (print === undefined) {
     const tables = await generateTables();
     for (const [path, page] of readPages()) {

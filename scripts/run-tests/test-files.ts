@@ -38,7 +38,9 @@ function findByName(name: string, files: readonly string[], root: string, cwd: s
     [file, file.replace(ENDING, "")].some((path) => `/${path}`.endsWith(suffix)),
   );
   if (found.length === 0) throw new Error(`no test file is named ${name}`);
-  if (found.length > 1) throw new Error(`${name} is ambiguous:\n  ${found.join("\n  ")}`);
+  // A file and its slow cases have the same name.
+  const names = new Set(found.map((file) => file.replace(ENDING, "")));
+  if (names.size > 1) throw new Error(`${name} is ambiguous:\n  ${found.join("\n  ")}`);
   return found;
 }
 

@@ -1,15 +1,11 @@
 /** Replays one run and prints its trace. */
-import { drawScenario } from "../../test/checker/draw-scenario";
-import { readScenario } from "../../test/checker/scenario-file";
+import type { Scenario } from "../../test/checker/scenario";
 import { Trace } from "../../test/checker/trace";
 import { hashedAttempt } from "./results-hash";
 import { withMutant } from "./with-mutant";
 
-export type Replayed = { readonly seed: string } | { readonly scenario: string };
-
 /** Returns whether all invariants held. */
-export function replay(what: Replayed, mutant: string | undefined): boolean {
-  const scenario = "seed" in what ? drawScenario(what.seed) : readScenario(what.scenario).scenario;
+export function replay(scenario: Scenario, mutant: string | undefined): boolean {
   const trace = new Trace((line) => console.log(line));
   const { setup } = scenario;
   console.log(`${setup.nodes} nodes, ${scenario.actions.length} actions, seed ${scenario.seed}`);

@@ -31,6 +31,12 @@ test.each([
   expect(testFileCommand([name], root, root)).toEqual(bunTestArguments(paths));
 });
 
+test("a name selects a file together with its slow cases", async () => {
+  const paths = ["test/api/keys.slow.test.ts", "test/api/keys.test.ts"];
+  for (const path of paths) await Bun.write(join(root, path), "");
+  expect(testFileCommand(["keys"], root, root)).toEqual(bunTestArguments(paths));
+});
+
 test("resolves absolute paths and paths from the user's folder, and passes options on", () => {
   const args = ["log.test.ts", join(root, FAULT), "-t", "seeds"];
   const command = testFileCommand(args, root, join(root, "test/store"));
@@ -51,8 +57,8 @@ test.each([
 });
 
 test("runs files that bunfig.toml ignores, and exits with their result", async () => {
-  for (const path of ["scripts/test-file.ts", "scripts/run-tests/test-files.ts"]) {
-    cpSync(join(projectRoot, path), join(root, path));
+  for (const path of ["scripts", "src/base/thrown.ts"]) {
+    cpSync(join(projectRoot, path), join(root, path), { recursive: true });
   }
   await Bun.write(join(root, "bunfig.toml"), '[test]\npathIgnorePatterns = ["test/**"]');
   const run = (name: string) => {
