@@ -1,9 +1,8 @@
 /** A node deletes its files only if the cluster is known to have their writes. */
+
 import { describe, expect, test } from "bun:test";
 import { simulate } from "../../src/simulation";
 import {
-  checkLastCopies,
-  markDiverged,
   OUTRUN,
   playBriefMeeting,
   playDivergedCopy,
@@ -12,22 +11,7 @@ import {
   playSecondRejoin,
   rejoin,
 } from "../checker/last-copies";
-import { Revert } from "../checker/reverts";
-import { CopiedFiles, salvageNow } from "../store/salvage/copied-files";
-
-const keptOn = ({ disk }) => disk.list().filter((name) => name.startsWith("kept-"));
-
-/** Salvages one set of kept files, as the manual describes, and returns the revision. */
-function salvageKept(node): number {
-  const copy = CopiedFiles.of(node.disk);
-  const kept = keptOn(node).map((name) => [
-    name.replace(/^kept-\w+-\d+-|\.kept$/g, ""),
-    copy.files.get(name),
-  ]);
-  copy.files.clear();
-  for (const [name, bytes] of kept) copy.files.set(name, bytes);
-  return salvageNow([copy]).state.revision;
-}
+import { keptOn, salvageKept } from "./last-copy-setup";
 
 describe("the newest copy starts after the others have compacted their logs", () => {
   test.each([
@@ -62,30 +46,6 @@ describe("the newest copy starts after the others have compacted their logs", ()
   test("and keeps a single write that it does not know to be committed", () => {
     const { newest } = playLateCopy("1", ["writeOnce"], OUTRUN);
     expect(salvageKept(newest)).toBe(5);
-  });
-
-  test("and keeps its files if it loses power at any step of the installation", () => {
-    const ahead = ["write", "snapshot", "write", "snapshot", "write"];
-    let step = 0;
-    for (let hasCrashed = true; hasCrashed; step++) {
-      const revert = new Revert(`${step}`, 3, ahead, checkLastCopies);
-      const { newest, sim } = revert;
-      let remaining = Number.POSITIVE_INFINITY;
-      hasCrashed = false;
-      newest.diskFault = ({ kind, name }) => {
-        if (kind === "rename" && name.includes(".received")) remaining = step;
-        if (hasCrashed || !["rename", "syncDirectory"].includes(kind) || remaining-- > 0)
-          return null;
-        hasCrashed = true;
-        return { kind: "crash" };
-      };
-      revert.startOlderFirst([...OUTRUN, "restart"]);
-      newest.diskFault = () => null;
-      sim.boot(newest);
-      revert.perform(["write", "snapshot", "write", "snapshot"]);
-      expect(salvageKept(newest)).toBe(16);
-    }
-    expect(step).toBeGreaterThan(5);
   });
 });
 
@@ -156,23 +116,6 @@ test("a diverged node keeps the writes that only it has, and copies the state", 
   const { lastValue, newest, sim } = playDivergedCopy("1");
   expect(sim.textAt(newest, "key")).toBe(lastValue);
   expect(salvageKept(newest)).toBe(8);
-});
-
-test("repeated divergences keep the first set, and none that the leader has supplied", () => {
-  const revert = playDivergedCopy("1");
-  const { newest, sim } = revert;
-  const first = keptOn(newest);
-  const counts = [1, 2, 3].map(() => {
-    revert.perform(OUTRUN);
-    sim.kill(newest);
-    markDiverged(newest);
-    sim.boot(newest);
-    sim.run(3000);
-    return new Set(keptOn(newest).map((name) => name.split("-")[2])).size;
-  });
-  // The first repair needed no snapshot, so nothing names the source of the second set.
-  expect(counts).toEqual([2, 2, 2]);
-  expect(keptOn(newest)).toEqual(expect.arrayContaining(first));
 });
 
 test("rejoins keep the files from before a recovery", () => {

@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import { simulate } from "../../src/simulation/cluster/simulation";
 import { playLostRelease } from "../checker/lost-release";
-import { Fork, playFailover, playRecovery, recoverNode } from "../checker/recovery";
+import { Fork, playFailover, recoverNode } from "../checker/recovery";
 
 for (const streams of [false, true])
   test(`recovering one stale node does not disrupt a live majority (streams: ${streams})`, () => {
@@ -46,11 +46,4 @@ test("an old node that joins the recovered cluster warns of the writes in its ol
   fork.write([survivor, returning], "joined");
   expect(returning.disk.has("removed-identity.balsa")).toBe(true);
   expect(warnings.join("\n")).toMatch(/removed-\*.*may hold writes that the recovered cluster/);
-});
-
-test.each([
-  ["names", true],
-  ["IDs", false],
-])("the two sides of a recovery stay apart and report each other (%s)", (_, isNamed) => {
-  expect(() => playRecovery("3", isNamed)).not.toThrow();
 });

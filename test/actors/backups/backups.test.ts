@@ -1,32 +1,14 @@
 /** The backup schedule, its metrics, and backups at an earlier revision. */
-import { drainMicrotasks } from "bun:jsc";
+
 import { describe, expect, test } from "bun:test";
-import { findBackups, findFork } from "../../../src/actors/backups/backup-names";
+import { findFork } from "../../../src/actors/backups/backup-names";
 import { RequestError } from "../../../src/model/errors";
 import { textToKey } from "../../../src/model/key";
 import type { Backup } from "../../../src/model/request";
 import { revision } from "../../../src/model/types";
-import { SimulatedCluster } from "../../../src/simulation/cluster/cluster";
-import { Simulation } from "../../../src/simulation/cluster/simulation";
 import type { SimulatedNode } from "../../../src/simulation/node/node";
-import { BackupStore } from "../../checker/environment/backup-store";
 import { inspect } from "../../support/inspect";
-
-const INTERVAL_MS = 5000;
-
-function scheduled(nodes = 1) {
-  const cluster = new SimulatedCluster({ seed: 1, nodes });
-  cluster.runMicrotasks = drainMicrotasks;
-  const store = new BackupStore(cluster, { intervalMs: INTERVAL_MS, keep: 2, keepDays: 0 });
-  const kit = new Simulation(cluster);
-  cluster.boot();
-  kit.until(() => store.uploads.length === 1);
-  const change = (text: string) => {
-    kit.set("key", text).wait();
-    kit.run(INTERVAL_MS + 500);
-  };
-  return { change, kit, store, revisions: () => store.backups.map((one) => one.revision) };
-}
+import { INTERVAL_MS, scheduled } from "./backups-setup";
 
 const metric = ({ running }: SimulatedNode, name: string) =>
   running?.actor.handle.status.metrics().find((one) => one.name === `balsa_backup_${name}`)
@@ -74,21 +56,6 @@ describe("missing backups", () => {
     store.listingLagMs = () => 0;
     kit.run(2 * INTERVAL_MS);
     expect([problemsOf(kit.leader()), store.uploads.length]).toEqual(["", 3]);
-  });
-
-  test("retention continues if listings lag by several intervals", () => {
-    const { change, store } = scheduled();
-    store.listingLagMs = () => 2.5 * INTERVAL_MS;
-    for (const text of "abcdefghij") change(text);
-    expect(store.uploads.length).toBeGreaterThan(9);
-    expect(store.backups.length).toBeLessThanOrEqual(5);
-  });
-
-  test("followers store none while the leader's backups arrive", () => {
-    const { change, kit, store } = scheduled(3);
-    for (const text of "abcdefgh") change(text);
-    const writers = findBackups(store.uploads.slice(1)).map(({ writer }) => writer);
-    expect(writers).toEqual(Array(8).fill(`home${kit.leader().id}`));
   });
 
   test("every node reports a voter without a schedule", () => {

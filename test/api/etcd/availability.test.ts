@@ -1,6 +1,7 @@
 /** What a node answers while it starts, stops or has no leader. */
 
-import { expect, test } from "bun:test";
+import { expect, jest, test } from "bun:test";
+import { setImmediate } from "node:timers/promises";
 import { leaderFailure, redirection, refusal } from "../../../src/api/etcd/availability";
 import { noLeader, timedOut } from "../../../src/model/errors";
 import { FakeClock } from "../../support/fake-clock";
@@ -109,5 +110,15 @@ test("a serializable read waits for the replay even if each catch-up fails at on
     node.overrides.isReplaying = service.clock.nowMs() < startMs + 3_000;
     return Promise.reject(noLeader("cut off", null));
   });
-  expect((await read("k", "", { serializable: true })).count).toBe(0);
+  jest.useFakeTimers();
+  try {
+    const reading = read("k", "", { serializable: true });
+    while (Bun.peek.status(reading) === "pending") {
+      await setImmediate();
+      jest.advanceTimersByTime(100);
+    }
+    expect((await reading).count).toBe(0);
+  } finally {
+    jest.useRealTimers();
+  }
 });

@@ -1,9 +1,8 @@
 /** Bursts on the etcd port wait through flow control, within the budgets, and starve no one. */
+
 import { expect, spyOn, test } from "bun:test";
-import { gzipSync } from "node:zlib";
 import { STALL_MS } from "../../../src/actors/requests/budget";
 import { Gateway } from "../../../src/api/etcd/gateway";
-import { messageMemory } from "../../../src/api/etcd/message-memory";
 import { encode } from "../../../src/api/etcd/protocol/binary";
 import { STATUS } from "../../../src/api/grpc/calls";
 import { DEFAULT_WINDOW } from "../../../src/api/grpc/h2/frames";
@@ -15,84 +14,11 @@ import {
   WIDE_WINDOW_BYTES,
 } from "../../../src/api/grpc/h2/intake";
 import { LEASES_MAX } from "../../../src/model/limits";
-import { Seeded } from "../../../src/simulation/runtime/seeded";
 import { inspect } from "../../support/inspect";
-import { FrameClient, framed, put } from "../grpc/frame-client";
-import { PacedClient } from "../grpc/paced-client";
-import { testEtcd } from "./test-calls";
+import { framed, put } from "../grpc/frame-client";
+import { BUDGET_BYTES, bursting, get, key, statusesOf, times } from "./bursts-setup";
 
-const BUDGET_BYTES = 200_000;
-const ROUNDS_MAX = 5_000;
-const MEMORY_BUDGETS = /^(medium|large)_/;
-const key = Buffer.from("k");
-const get = encode("RangeRequest", { key });
-const GZIP = { fields: { "grpc-encoding": "gzip" } };
 const CAMPAIGN = { fields: { ":path": "/v3electionpb.Election/Campaign" } };
-const times = <T>(count: number, make: (at: number) => T) =>
-  Array.from({ length: count }, (_, at) => make(at));
-
-function bursting(limits = {}, pool = new CreditPool(), nodes = 1) {
-  const etcd = testEtcd({ nodes, limits: { largeBytesMax: BUDGET_BYTES, ...limits } });
-  const clients: PacedClient[] = [];
-  const peaks: Record<string, number> = {};
-  const budgets = () =>
-    etcd.node.handle.status.budgets().filter(({ name }) => MEMORY_BUDGETS.test(name));
-  const used = (name: string) => budgets().find((one) => one.name === name).used;
-  const connect = (options = {}) => {
-    const memory = messageMemory(etcd.service);
-    const frames = new FrameClient(etcd.calls, memory, `client-${clients.length}`, undefined, pool);
-    clients.push(new PacedClient(frames, options));
-    return clients.at(-1);
-  };
-  const exchange = async (rounds = 1) => {
-    for (let round = 0; round < rounds; round++) {
-      await Promise.all(clients.map((client) => client.exchange()));
-      for (const { name, used } of budgets()) peaks[name] = Math.max(peaks[name] ?? 0, used);
-    }
-  };
-  // Virtual time advances in each turn of the event loop, so a real pause could expire the calls.
-  const runUntil = async (isDone: () => boolean) => {
-    for (let round = 0; round < ROUNDS_MAX; round++) if (await exchange().then(isDone)) return;
-    throw new Error(`gave up waiting for ${isDone}`);
-  };
-  const finish = (...some: PacedClient[]) => runUntil(() => some.every(({ isDone }) => isDone));
-  const isIdle = () => budgets().every((budget) => budget.used === 0);
-  return { ...etcd, connect, exchange, finish, isIdle, peaks, pool, runUntil, used };
-}
-
-const statusesOf = (...clients: PacedClient[]) => [
-  ...new Set(clients.flatMap(({ calls }) => calls.map(({ status }) => status))),
-];
-
-test.each([1, 2, 3])("a mixed burst with cancellations loses no call (seed %i)", async (seed) => {
-  const random = new Seeded(`burst-${seed}`);
-  const made = bursting({ proposalsMax: 8, admissionWaitersMax: 1000 }, new CreditPool(4 << 20));
-  const clients = times(3, () => made.connect());
-  await made.put("k", "v");
-  for (const _ of times(150, Number)) {
-    const bytes = random.pick([1, 2040, 2100, 10_000, 60_000, 65_530, 100_000]);
-    const [path, request, options] = random.pick([
-      ["KV/Put", put(bytes)],
-      ["KV/Put", gzipSync(put(bytes), { level: random.pick([0, 9]) }), GZIP],
-      ["KV/Put", encode("PutRequest", { key, value: new Uint8Array(bytes), prev_kv: true })],
-      ["KV/Range", get],
-      ["KV/RangeStream", get],
-    ]);
-    random.pick(clients).call(path, request, options);
-  }
-  const cancelled = new Set();
-  await made.runUntil(() => {
-    const client = random.pick(clients);
-    const call = random.pick(client.calls);
-    if (call?.id > 0 && call.status === null) client.cancel(cancelled.add(call) && call);
-    return clients.every(({ isDone }) => isDone);
-  });
-  const others = clients.flatMap(({ calls }) => calls).filter((call) => !cancelled.has(call));
-  expect(others.filter(({ status }) => status !== STATUS.OK)).toEqual([]);
-  await made.runUntil(made.isIdle);
-  for (const { frames } of clients) frames.connection.lost();
-  expect(made.pool.freeBytes).toBe(made.pool.capacity);
-});
 
 test.each([1_000, 10_000, 60_000, 200_000])(
   "puts of %i bytes wait instead of being refused",
@@ -203,26 +129,6 @@ test("a client that ignores the narrow window loses the calls that exceed it", a
   const buffered = client.calls.filter(({ status }) => status === null).length * 60_000;
   expect(statusesOf(client)).toContain("reset");
   expect(buffered).toBeLessThan(2 * WIDE_WINDOW_BYTES);
-});
-
-test("the initial window is wide only with credit, and while few calls wait", async () => {
-  const made = bursting({}, new CreditPool(3 * WIDE_WINDOW_BYTES));
-  const [first, second] = [made.connect(), made.connect()];
-  for (const client of [first, second]) client.call("KV/Put", put(10_000));
-  await made.finish(first, second);
-  expect([first.initialWindow, second.initialWindow]).toEqual([DEFAULT_WINDOW, NARROW_WINDOW]);
-
-  const resume = made.node.freeze();
-  times(200, () => first.call("KV/Put", put(60_000)));
-  await made.exchange(30);
-  expect([first.initialWindow, first.openStreams]).toEqual([NARROW_WINDOW, 200]);
-  expect(first.sentBytes).toBeLessThan(BUDGET_BYTES + WIDE_WINDOW_BYTES + 200 * NARROW_WINDOW);
-  resume();
-  await made.finish(first);
-  expect(statusesOf(first)).toEqual([STATUS.OK]);
-
-  for (const _ of times(2, Number)) first.frames.connection.isAlive();
-  expect(made.pool.freeBytes).toBe(made.pool.capacity);
 });
 
 test("connections share a limit of calls, which locks and streams do not use up", async () => {

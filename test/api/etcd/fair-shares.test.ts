@@ -1,37 +1,16 @@
 /** The etcd port uses the same budgets as the REST API. Here, each connection is a caller. */
-import { expect, spyOn, test } from "bun:test";
+
+import { expect, test } from "bun:test";
 import { gzipSync } from "node:zlib";
 import { STALL_MS } from "../../../src/actors/requests/budget";
 import { Gateway } from "../../../src/api/etcd/gateway";
-import { messageMemory } from "../../../src/api/etcd/message-memory";
 import { encode } from "../../../src/api/etcd/protocol/binary";
 import { STATUS } from "../../../src/api/grpc/calls";
 import { FLAG, FRAME, FRAME_BYTES_MAX } from "../../../src/api/grpc/h2/frames";
 import { Turns } from "../../../src/base/turns";
 import { until } from "../../support/until";
 import { FrameClient, framed, put, uint32 } from "../grpc/frame-client";
-import type { TestApiOptions } from "../rest/test-api";
-import { testEtcd } from "./test-calls";
-
-const key = Buffer.from("k");
-const LARGE_PUT = framed(put(100_000));
-
-function shared(limits: TestApiOptions["limits"] = {}) {
-  const etcd = testEtcd({ limits });
-  const connect = (name: string) => new FrameClient(etcd.calls, messageMemory(etcd.service), name);
-  const holders = (name: string) => {
-    const budget = etcd.node.handle.status.budgets().find((one) => one.name === name);
-    return budget.holders.map(({ holder }) => holder);
-  };
-  /** Sends the first frame of a large put. */
-  const beginPut = (name: string, fields = {}) => {
-    const client = connect(name);
-    client.open(1, "KV/Put", fields);
-    client.send(FRAME.DATA, 0, 1, LARGE_PUT.subarray(0, FRAME_BYTES_MAX));
-    return client;
-  };
-  return { ...etcd, beginPut, connect, holders };
-}
+import { key, LARGE_PUT, shared } from "./fair-shares-setup";
 
 /** Waits for the status of a call. */
 async function statusOf(client: FrameClient, id = 1): Promise<number> {
@@ -168,21 +147,6 @@ test("an observer that gives way gets an error", async () => {
   expect(await statusOf(hog, 3)).toBe(STATUS.RESOURCE_EXHAUSTED);
 });
 
-test("events count as unread if they arrive after the client has stopped reading", async () => {
-  const { connect, holders, node } = shared();
-  const hog = connect("hog");
-  hog.open(1, "Watch/Watch");
-  hog.send(FRAME.DATA, 0, 1, framed(encode("WatchRequest", { create_request: { key } })));
-  await until(() => node.watchCount === 1);
-  for (let count = 0; count < 40; count++) {
-    await node.put([["k", "v".repeat(30_000)]]);
-    await new Promise(setImmediate);
-  }
-  // The stream counts its queue after a delay on the service's clock, which is the real one.
-  await until(() => holders("watch_buffers").length > 0);
-  expect(holders("watch_buffers")).toEqual(["hog"]);
-});
-
 test("a busy node neither resets a range that awaits its turn, nor refuses the next", async () => {
   const { calls, holders, node } = shared({ largeBytesMax: 100_000 });
   await node.put(["k1", "k2"].map((name) => [name, "v".repeat(300_000)]));
@@ -204,29 +168,4 @@ test("a busy node neither resets a range that awaits its turn, nor refuses the n
   expect(await statusOf(client, 1)).toBe(STATUS.OK);
   thaw();
   expect(await statusOf(client, 3)).toBe(STATUS.OK);
-});
-
-test("a large revision counts as a finite buffer, unless its client reads", async () => {
-  const { connect, holders, node, call } = shared({ watchMessageChanges: 2 });
-  await node.put([..."abcdefgh"].map((name) => [`k${name}`, "v".repeat(100_000)]));
-  const span = { key, range_end: Buffer.from("l") };
-  const create = framed(encode("WatchRequest", { create_request: { ...span, prev_kv: true } }));
-  const [stalled, reading] = [connect("stalled"), connect("reading")];
-  for (const client of [stalled, reading]) {
-    client.open(1, "Watch/Watch");
-    client.send(FRAME.DATA, 0, 1, create);
-  }
-  for (const id of [0, 1]) reading.send(FRAME.WINDOW_UPDATE, 0, id, uint32(2 ** 24));
-  await until(() => node.watchCount === 2);
-  // Both responses wait for their next turn, as behind those of thousands of other streams.
-  using turns = spyOn(Turns.prototype, "next").mockReturnValue(new Promise(() => {}));
-  await call("/etcdserverpb.KV/DeleteRange", span);
-  await until(() => turns.mock.calls.length === 2);
-  await until(() => {
-    node.run(1_000);
-    return holders("watch_buffers").length > 0;
-  });
-  node.run(1_000);
-  const { used } = node.handle.status.budgets().find(({ name }) => name === "watch_buffers");
-  expect([holders("watch_buffers"), Number.isFinite(used)]).toEqual([["stalled"], true]);
 });

@@ -1,4 +1,5 @@
 /** Reads that run in slices, and responses that are copied from the store while they are sent. */
+
 import { expect, test } from "bun:test";
 import { defaultLimits } from "../../../src/actors/limits";
 import { Gateway } from "../../../src/api/etcd/gateway";
@@ -11,44 +12,8 @@ import { runToEnd } from "../../../src/base/sliced";
 import { LIST_ITEMS_MAX } from "../../../src/model/limits";
 import { inspect } from "../../support/inspect";
 import { FrameClient, settle, uint32 } from "../grpc/frame-client";
+import { ALL, filled, KEYS, overGrpc, receive, TINY } from "./large-reads-setup";
 import { bytes, testEtcd } from "./test-calls";
-
-const TINY = { readSliceUnits: 3, readCopyItemsMax: 2 };
-const ALL = { key: bytes("k"), range_end: bytes("l") };
-const KEYS = 40;
-
-async function filled(limits = {}, valueBytes = 3) {
-  const etcd = testEtcd({ limits });
-  await etcd.call("/etcdserverpb.Lease/LeaseGrant", { ID: 7n, TTL: 600 });
-  for (let at = 0; at < KEYS; at++) {
-    await etcd.put(`k${(at * 7) % KEYS}`, `${at % 9}`.repeat(valueBytes), { lease: 7n });
-  }
-  const eraseHistory = async () => {
-    const { header } = await etcd.call("/etcdserverpb.KV/DeleteRange", ALL);
-    const { header: later } = await etcd.put("z", `${header.revision}`);
-    await etcd.call("/etcdserverpb.KV/Compact", { revision: later.revision });
-  };
-  const heldVersions = () => etcd.node.projection.state.versions.heldCount;
-  return { ...etcd, eraseHistory, heldVersions };
-}
-
-/** Reads a response to its end over HTTP/2. */
-async function receive(client, stream = 1) {
-  const body = [];
-  for (const id of [0, stream]) client.send(FRAME.WINDOW_UPDATE, 0, id, uint32(2 ** 30));
-  for (;;) {
-    const part = (await client.streams()).get(stream);
-    body.push(...(part?.body ?? []));
-    const status = part?.fields["grpc-status"];
-    if (status !== undefined) return { status, body: Buffer.concat(body) };
-  }
-}
-
-const overGrpc = ({ calls }, path, request) => {
-  const client = new FrameClient(calls);
-  client.call(1, path, encode(METHODS[`/etcdserverpb.${path}`].request, request));
-  return receive(client);
-};
 
 async function overGateway({ calls, service }, path, request) {
   const method = METHODS[`/etcdserverpb.${path}`];
@@ -109,24 +74,6 @@ test("lists more leases than fit on a page", async () => {
   const { body } = await overGateway(etcd, "Lease/LeaseLeases", {});
   expect(JSON.parse(body).leases.map(({ ID }) => BigInt(ID))).toEqual(ids);
   expect(etcd.node.seen("leases")).toHaveLength(2);
-});
-
-test("a slow client gets the whole response despite a delete and a compaction", async () => {
-  const etcd = await filled(TINY, 150_000);
-  const expected = await overGrpc(etcd, "KV/Range", ALL);
-  const client = new FrameClient(etcd.calls);
-  client.call(1, "KV/Txn", encode("TxnRequest", { success: [{ request_range: ALL }] }));
-  await settle();
-  await etcd.eraseHistory();
-  expect(etcd.heldVersions()).toBeGreaterThanOrEqual(KEYS);
-  const { body, status } = await receive(client);
-  expect(status).toBe("0");
-  const [{ response_range: sent }] = protobuf.decode("TxnResponse", body.subarray(5)).responses;
-  const { kvs } = protobuf.decode("RangeResponse", expected.body.subarray(5));
-  const [actual, wanted] = [sent.kvs, kvs].map((list) => encode("RangeResponse", { kvs: list }));
-  expect([sent.kvs.length, Buffer.compare(actual, wanted)]).toEqual([KEYS, 0]);
-  await settle();
-  expect(etcd.heldVersions()).toBe(0);
 });
 
 test("a cancelled call releases its revision", async () => {

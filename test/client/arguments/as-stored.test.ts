@@ -4,8 +4,6 @@ import { z } from "zod";
 import { asStored, JsonText } from "../../../src/client";
 import { isAsStored } from "../../../src/client/arguments/schema";
 import { startBalsa, type TestBalsa } from "../../../src/simulation/testing";
-import { seededRandom } from "../../support/seeded-random";
-import { drawCase, edit, json, LIBRARY_NAMES, toolsFor } from "../keys/schema/edits";
 
 let balsa: TestBalsa;
 beforeAll(async () => {
@@ -126,31 +124,3 @@ test("another copy of the client recognizes the schema", async () => {
 test.each([[undefined], [{}], [Account.parse]])("asStored(%p) throws at once", (schema) => {
   expect(() => asStored(schema)).toThrow("takes a Standard Schema");
 });
-
-test.each(LIBRARY_NAMES)(
-  "with %s, update and transact store random edits exactly",
-  async (name) => {
-    const random = seededRandom();
-    for (let round = 0; round < 70; round++) {
-      const drawn = drawCase(random, name);
-      const label = JSON.stringify([drawn.copy, drawn.edits, drawn.stored]);
-      const change = (lists) =>
-        edit(
-          drawn,
-          lists,
-          toolsFor(drawn, drawn.stored.a[0], () => 1),
-        );
-      const expected = change(json(drawn.stored));
-      const lists = balsa.client.namespace("lists/", { schema: asStored(drawn.schema) });
-      await Promise.all(["u", "t"].map((key) => lists.set(key, drawn.stored)));
-      const [returned] = await Promise.all([
-        lists.update("u", change),
-        lists.transact(async (tx) => tx.set("t", change((await tx.get("t")).value))),
-      ]);
-      const items = await balsa.client.getMany(["lists/u", "lists/t"]);
-      const values = [returned, ...items.map(({ value }) => value)];
-      expect(values, label).toStrictEqual([expected, expected, expected]);
-    }
-  },
-  120_000,
-);

@@ -1,15 +1,13 @@
 /** Adding, finding and changing the jobs of a queue, on one node that has no workers. */
+
 import { describe, expect, test } from "bun:test";
 import { createClient } from "../../../src/client";
 import { deadLetterState } from "../../../src/client/queue/dead-letter";
 import { invalidRequest, outOfSpace } from "../../../src/model/errors";
-import { FakeNetwork } from "../fake-network";
+import { A, HOUR, jobs, on, position, type setUp, WORKER } from "./queue-jobs-setup";
 
-const A = "http://a:1";
 const EMPTY = { ready: 0, delayed: 0, active: 0, dead: 0 };
-const HOUR = 3_600_000;
-const WORKER = "0123456789abcdef".repeat(2);
-const position = (atMs: number) => `${atMs}`.padStart(15, "0").padEnd(24, "0");
+
 const numbers = {
   "~standard": {
     validate: (value: unknown) =>
@@ -17,42 +15,7 @@ const numbers = {
   },
 };
 
-/** Runs `work` in virtual time. */
-function on(work: (world: ReturnType<typeof setUp>) => Promise<void>, requestLimits?: object) {
-  return () => {
-    const world = setUp(requestLimits);
-    return world.network.settle(work(world));
-  };
-}
-
-function setUp(requestLimits?: object) {
-  const network = new FakeNetwork();
-  if (requestLimits) network.backendOptions = { requestLimits };
-  const { surroundings } = network;
-  const client = createClient({ endpoints: [A], surroundings });
-  const keys = async (prefix = "") =>
-    (await Array.fromAsync(client.list({ prefix }))).map(({ key }) => key);
-  /** Stores a job as any release does. */
-  const store = (name: string, id: string, state: string, value: object = { attempts: 0 }) =>
-    client.txn({
-      then: [
-        { set: `${name}/jobs/${id}`, value: id },
-        { set: `${name}/${state}/${id}`, value },
-      ],
-    });
-  const storeEveryState = async (name: string) => {
-    await store(name, "r", `ready/${position(1)}`);
-    await store(name, "d", `delayed/${position(HOUR)}`, { attempts: 2, suspect: true });
-    await store(name, "a", `active/${WORKER}`, { attempts: 1 });
-    await store(name, "x", "dead", { attempts: 5, error: "broken", failedAtMs: 7 });
-  };
-  const sleep = (ms: number) => new Promise<void>((resolve) => surroundings.after(ms, resolve));
-  return { client, keys, network, queue: client.queue("q"), sleep, store, storeEveryState };
-}
-
 const failureOf = (call: Promise<unknown>) => call.then(expect.unreachable, (error) => error);
-const jobs = (count: number, more: object = {}, from = 0) =>
-  Array.from({ length: count }, (_, at) => ({ value: from + at, id: `j${from + at}`, ...more }));
 
 describe("addMany", () => {
   test(
@@ -168,38 +131,6 @@ describe("get, reschedule and cancel", () => {
       const canceled = await Promise.all(ids.map((id) => queue.cancel(id)));
       expect(canceled).toEqual([true, true, true, true, false]);
       expect(await keys()).toEqual([]);
-    }),
-  );
-
-  test(
-    "read little of a backlog",
-    on(async ({ client, network, queue, sleep }) => {
-      for (let part = 0; part < 4; part++) {
-        await queue.addMany(jobs(1500, {}, 1500 * part));
-        await sleep(1000 * part);
-      }
-      await queue.addMany(jobs(1500, { delayMs: HOUR }, 6000));
-      let listed = 0;
-      const { fetch } = network.surroundings;
-      const counting = (url: string, init: RequestInit) => {
-        listed += Number(new URL(url).searchParams.get("limit"));
-        return fetch(url, init);
-      };
-      const surroundings = { ...network.surroundings, fetch: counting };
-      const other = createClient({ endpoints: [A], surroundings }).queue("q");
-      const costOf = async (value: number) => {
-        listed = 0;
-        expect(await other.get(`j${value}`)).toMatchObject({ value });
-        return listed;
-      };
-      for (const value of [0, 1499, 2222, 4000, 5900])
-        expect(await costOf(value)).toBeLessThan(2000);
-      expect(await costOf(7400)).toBe(0);
-      // Neither a missing hint nor a job that is out of order changes the result.
-      await client.deletePrefix("q/jobs/~due");
-      await queue.reschedule("j3000", { delayMs: 0 });
-      await queue.addMany(jobs(100, {}, 7500));
-      for (const value of [7400, 3000]) await costOf(value);
     }),
   );
 

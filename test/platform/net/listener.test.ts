@@ -1,75 +1,20 @@
 import { afterEach, describe, expect, spyOn, test } from "bun:test";
 import { once } from "node:events";
-import { readFileSync } from "node:fs";
 import { connect, createServer } from "node:net";
 import { connect as connectTls } from "node:tls";
-import { connectionsMax, listen } from "../../../src/platform/net/listener";
+import { connectionsMax } from "../../../src/platform/net/listener";
 import { CONNECTING_BYTES_MAX, Relay } from "../../../src/platform/net/relay";
 import { credentialsOf, ours, theirs } from "../../support/certificates";
 import { recordClientHello } from "../../support/client-hello";
-import { requires } from "../../support/requirements";
 import { until } from "../../support/until";
+import { cert, HOST, key, open, stopListeners } from "./listener-setup";
 
-const HOST = "127.0.0.1";
-const { cert, key } = credentialsOf({ hosts: [HOST] });
 const ca = ours.certificate;
 
-const listeners = [];
-afterEach(() => Promise.all(listeners.splice(0).map((listener) => listener.stop(0))));
-
-/** A listener that responds with the name in the client's certificate. */
-function open({ credentials = { cert, key }, acceptsPlain = false, ...options } = {}) {
-  const renewals = [];
-  const certificate = { credentials, onRenewed: (renew) => renewals.push(renew) };
-  const listener = listen({
-    at: { host: HOST, port: 0 },
-    name: "the test address",
-    flag: "--test",
-    tls: credentials && { certificate, acceptsPlain },
-    fetch: (request) => new Response(listener.certificateName(request) ?? "anonymous"),
-    idleTimeoutSeconds: 10,
-    ...options,
-  });
-  listeners.push(listener);
-  const renew = (renewed) => {
-    certificate.credentials = renewed;
-    for (const each of renewals) each();
-  };
-  return { listener, port: Number(listener.address.split(":")[1]), renew };
-}
+afterEach(stopListeners);
 
 const get = (url, tls = {}) => fetch(url, { tls, keepalive: false }).then((reply) => reply.text());
 const http2 = () => ({ onData() {}, onDrain() {}, onClose() {} });
-
-/** The values of the columns `st` and `tr` in `/proc/net/tcp`. */
-const ESTABLISHED = 1;
-const ZERO_WINDOW_TIMER = 4;
-
-/**
- * The bytes that the kernel queues in the listener's sockets, including those of its relay.
- * Null until each sender's window is closed, because a send queue also counts bytes in flight.
- */
-function queuedBytesOnceBlocked(port: number, serverPort: number): number | null {
-  const lines = readFileSync("/proc/net/tcp", "utf8").trim().split("\n").slice(1);
-  const sockets = lines.flatMap((line) => {
-    const [, , local, , remote, state, unsent, unread, timer] = line
-      .trim()
-      .split(/[\s:]+/)
-      .map((field) => Number.parseInt(field, 16));
-    return state === ESTABLISHED ? [{ local, remote, timer, bytes: unsent + unread }] : [];
-  });
-  const blockedOn = (from) =>
-    sockets.find(({ local, timer }) => local === from && timer === ZERO_WINDOW_TIMER);
-  const own = [blockedOn(port)];
-  if (port !== serverPort) {
-    const server = blockedOn(serverPort);
-    const relay = sockets.find(
-      (each) => each.local === server?.remote && each.remote === serverPort,
-    );
-    own.push(server, relay);
-  }
-  return own.includes(undefined) ? null : own.reduce((sum, { bytes }) => sum + bytes, 0);
-}
 
 test("a port that verifies client certificates holds a third of the connections", () => {
   const holds = (credentials) =>
@@ -102,35 +47,6 @@ describe.each([
     while (text === null) text = await get(url, { ca: theirs.certificate }).catch(() => null);
     expect(text).toBe("anonymous");
   });
-
-  test.if(requires(process.platform === "linux", "not Linux"))(
-    "queues little for a client that stops reading, also after a renewal",
-    async () => {
-      const body = new Uint8Array(64 * 1024 * 1024);
-      const { listener, port, renew } = open({ ...options, fetch: () => new Response(body) });
-      const renewed = credentialsOf({ hosts: [HOST], authority: theirs });
-      renew({ cert: renewed.cert, key: renewed.key });
-      const connectToRenewed = async () => {
-        const socket = connectTls({ host: HOST, port, ca: theirs.certificate });
-        await once(socket, "secureConnect");
-        return socket.on("error", () => {});
-      };
-      const socket = await until(connectToRenewed, { retriesErrors: true });
-      // The kernel enlarges the buffers of a connection that is read quickly.
-      let received = 0;
-      socket.on("data", ({ length }) => {
-        received += length;
-        if (received > body.length / 4) socket.pause();
-      });
-      socket.write("GET / HTTP/1.1\r\nHost: test\r\n\r\n");
-      const queued = await until(
-        () => socket.isPaused() && queuedBytesOnceBlocked(port, listener.server.port),
-        { intervalMs: 50 },
-      );
-      socket.destroy();
-      expect(queued).toBeLessThan(512 * 1024);
-    },
-  );
 
   test("survives a broken handshake, and a stop does not wait for it", async () => {
     const { listener, port } = open(options);
@@ -257,30 +173,6 @@ describe.each([
   ["a relay", { acceptsPlain: true }],
   ["a relay beside HTTP/2", { acceptsPlain: true, http2 }],
 ])("stopping %s", (_, options) => {
-  test("waits for a response in transit, but not for idle clients", async () => {
-    const body = new Uint8Array(12_000_000);
-    const fetch = ({ url }) => new Response(url.endsWith("/large") ? body : "");
-    const { listener, port } = open({ ...options, fetch });
-    const request = (path) => {
-      const socket = connect(port, HOST);
-      socket.write(`GET ${path} HTTP/1.1\r\nHost: localhost\r\n\r\n`);
-      return socket;
-    };
-    await once(request("/idle"), "data");
-    const slow = request("/large");
-    const closed = once(slow, "close");
-    let received = 0;
-    slow.on("data", (bytes) => {
-      received += bytes.length;
-      slow.pause();
-      setTimeout(() => slow.resume(), bytes.length / 30_000);
-    });
-    await once(slow, "data");
-    await listener.stop(600_000);
-    await closed;
-    expect(received).toBeGreaterThan(body.length);
-  });
-
   test("does not wait for an idle TLS client that never confirms the close", async () => {
     const { listener, port } = open(options);
     // A proxy that stops forwarding stands for a pooled connection that its client does not read.

@@ -144,14 +144,6 @@ test("a key that had expired at the export does not delete a live one", async ()
   expect((await cli.run(["get", "session"])).out).toBe("new");
 });
 
-test("large values are divided among transactions", async () => {
-  const input = numbered(3, `"${"v".repeat(700_000)}"`);
-  expect((await new TestCli().json(["import"], { input })).out).toEqual({
-    imported: 3,
-    revision: 3,
-  });
-});
-
 test.each([
   ["the largest text", `"${"v".repeat(TXN_BYTES_MAX)}"`],
   ["bytes above the limit of HTTP", `"${"/".repeat(2_000_000)}","encoding":"base64"`],
@@ -190,15 +182,6 @@ describe("with a raised --max-request-bytes", () => {
   const requestBytesMax = 2 * 1024 * 1024;
   const start = () => new TestCli({ requestLimits: { txnOperationsMax: 128, requestBytesMax } });
   const record = (key, length) => `{"key":"${key}","value":"${"v".repeat(length)}"}\n`;
-
-  test("the largest value survives a round trip", async () => {
-    const cli = start();
-    const input = GOOD + record("large", requestBytesMax);
-    expect((await cli.run(["import", "--dry-run"], { input })).out).toBe("would import 2 keys\n");
-    expect((await cli.run(["list", "--count"])).out).toBe("0\n");
-    expect((await cli.run(["import"], { input })).out).toBe("imported 2 keys; revision 2\n");
-    expect((await cli.run(["export"])).out === input).toBe(true);
-  });
 
   test.each([
     ["a larger value", 1, requestBytesMax + 1],

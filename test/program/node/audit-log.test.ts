@@ -1,13 +1,5 @@
 import { afterAll, expect, test } from "bun:test";
-import {
-  closeSync,
-  constants,
-  mkdtempSync,
-  openSync,
-  readFileSync,
-  readSync,
-  rmSync,
-} from "node:fs";
+import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { AuditLog } from "../../../src/program/node/audit-log";
@@ -27,41 +19,4 @@ test("keeps every line of a burst that exceeds the buffer", async () => {
   for (const action of actions) log.record({ action, of: [LONG_KEY] });
   await until(() => readFileSync(path, "utf8").includes("a11"));
   expect(actionsIn(readFileSync(path, "utf8"))).toEqual(actions);
-});
-
-test.concurrent("drops lines beyond the buffer during a stalled write, and resumes", async () => {
-  const path = join(folder, "pipe");
-  await Bun.$`mkfifo ${path}`;
-  const reader = openSync(path, constants.O_RDONLY | constants.O_NONBLOCK);
-  const log = new AuditLog(path, 1);
-  log.record({ action: "stalled", of: [LONG_KEY] });
-  await Bun.sleep(1_100);
-  for (let at = 0; at < 8; at++) log.record({ action: `a${at}`, of: [LONG_KEY] });
-  let text = "";
-  const hasRead = (action: string) => {
-    const buffer = Buffer.alloc(WAITING_BYTES_MAX);
-    try {
-      text += buffer.toString("utf8", 0, readSync(reader, buffer));
-    } catch {
-      // The pipe is empty.
-    }
-    return actionsIn(text).includes(action);
-  };
-  await until(() => hasRead("a3"));
-  log.record({ action: "resumed", of: [] });
-  await until(() => hasRead("resumed"));
-  closeSync(reader);
-  expect(actionsIn(text)).toEqual(["stalled", "a0", "a1", "a2", "a3", "resumed"]);
-});
-
-test.concurrent("a flush waits for a write until it counts as stalled", async () => {
-  const path = join(folder, "unread");
-  await Bun.$`mkfifo ${path}`;
-  const reader = openSync(path, constants.O_RDONLY | constants.O_NONBLOCK);
-  const log = new AuditLog(path, 1);
-  const startedMs = performance.now();
-  log.record({ action: "slow", of: [LONG_KEY] });
-  await log.flush();
-  expect(performance.now() - startedMs).toBeGreaterThanOrEqual(1_000);
-  closeSync(reader);
 });

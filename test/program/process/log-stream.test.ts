@@ -6,8 +6,6 @@ import { join } from "node:path";
 import { nodeId } from "../../../src/model/types";
 import { logLines } from "../../../src/observe/log-lines";
 import { LogStream, WAITING_BYTES_MAX } from "../../../src/program/process/log-stream";
-import { projectRoot } from "../../architecture/source";
-import { EVENT_MS_MAX } from "../../support/timeouts";
 
 const folder = mkdtempSync(join(tmpdir(), "balsa-log-"));
 afterAll(() => rmSync(folder, { recursive: true }));
@@ -69,22 +67,6 @@ test("flushes buffered lines when a slow reader catches up", async () => {
     await Bun.sleep(1);
   }
   expect(received === text).toBe(true);
-});
-
-test("does not block when the pipe's reader stalls", async () => {
-  openPipe("still");
-  // Runs in a separate process, which can be killed if it blocks.
-  const program =
-    'import { AuditLog } from "./src/program/node/audit-log";' +
-    'const log = new AuditLog(process.env.PIPE, 1); log.record({ of: ["z".repeat(200_000)] });' +
-    'await log.flush(); console.log("goes on"); process.exit(0)';
-  const child = Bun.spawn([process.execPath, "-e", program], {
-    cwd: projectRoot,
-    env: { ...process.env, PIPE: join(folder, "still") },
-    stdout: "pipe",
-    timeout: EVENT_MS_MAX,
-  });
-  expect(await child.stdout.text()).toBe("goes on\n");
 });
 
 test("drops lines without failing on a closed pipe or a full disk", () => {

@@ -1,33 +1,16 @@
 /** An entry that is applied in slices has the same effect, and is invisible until it ends. */
+
 import { expect, test } from "bun:test";
 import { runToEnd, sortInSlices } from "../../../src/base/sliced";
 import { spanOfPrefix } from "../../../src/model/txn";
-import { KvProjection, UNFINISHED } from "../../../src/store/kv/kv-projection";
-import { LEVEL_4_KEYS_MAX } from "../../../src/store/kv/level-4-limits";
+import { UNFINISHED } from "../../../src/store/kv/kv-projection";
 import { readRange } from "../../support/projection-reads";
 import { randomFrom, seededRandom } from "../../support/seeded-random";
-import { AppliedLog, text } from "./applied-log";
+import { exist, grant, put, remove, storeAt, txn } from "./sliced-apply-setup";
 
-const put = (key, lease = 0) => ({ op: "put", key, value: text(key), lease, wantsPrevious: false });
-const remove = (span) => ({ op: "delete", ...span, wantsPrevious: false });
 const one = (key) => ({ key, end: null });
-const exist = (span) => ({ ...span, target: "version", relation: "greater", operand: 0 });
-const txn = (success, compares = [], idempotencyKey = null) => ({
-  op: "txn",
-  idempotencyKey,
-  compares,
-  success,
-  failure: [],
-});
-const grant = (lease) => ({ op: "grant", idempotencyKey: null, lease, ttlMs: 5000 });
-const revoke = (...leases) => ({ op: "revoke", idempotencyKey: null, leases, isExpiry: false });
 
-function storeAt(level, wrap = (kv) => kv) {
-  const kv = new KvProjection();
-  const log = new AppliedLog(wrap(kv));
-  log.command({ op: "raiseLevel", idempotencyKey: null, level });
-  return { kv, log };
-}
+const revoke = (...leases) => ({ op: "revoke", idempotencyKey: null, leases, isExpiry: false });
 
 const KEYS = ["a", "b", "c"].flatMap((prefix) => [1, 2, 3, 4].map((n) => `${prefix}${n}`));
 const SPANS = [...KEYS.map(one), ...["", "a", "b", "c"].map(spanOfPrefix)];
@@ -80,17 +63,6 @@ test.each([4, 5])("slices change neither results nor visible states at level %i"
     expect(sliced.kv.stateHash).toBe(whole.kv.stateHash);
   }
   expect(Math.min(counts.slices, counts.unaffected)).toBeGreaterThan(100);
-});
-
-test("level 5 limits neither compared keys, deleted keys nor the keys of a lease", () => {
-  const { kv, log } = storeAt(5);
-  const count = LEVEL_4_KEYS_MAX + 1;
-  log.command(grant(7));
-  log.command(txn(Array.from({ length: count - 1 }, (_, at) => put(`${at}`, 7))));
-  expect(log.command(txn([put("last", 7)]))).toMatchObject({ changes: 1 });
-  const all = spanOfPrefix("");
-  expect(log.command(txn([remove(all)], [exist(all)]))).toMatchObject({ changes: count });
-  expect(kv.size).toBe(0);
 });
 
 test("a revoked lease deletes its keys in key order, in bounded slices", () => {

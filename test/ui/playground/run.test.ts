@@ -12,7 +12,7 @@ import {
 import { sceneOf } from "../../../src/ui/playground/engine/scene";
 import { STEPS_KEPT } from "../../../src/ui/playground/engine/steps";
 import { startRun } from "../../../src/ui/playground/lessons/index";
-import { EVENTFUL_LINK, playLesson, playLink, sentencesOf } from "./playing";
+import { EVENTFUL_LINK, playLink, sentencesOf } from "./playing";
 
 describe("a run", () => {
   async function playInSlices(fragment) {
@@ -22,18 +22,6 @@ describe("a run", () => {
     run.close();
     return run;
   }
-
-  test("has the same trace and steps however time is sliced", async () => {
-    const whole = await playLink(EVENTFUL_LINK);
-    expect(sentencesOf(whole)).toContain("installs the snapshot");
-    expect(whole.world.clients.requests.at(-1).result).toBe("x=3");
-
-    const sliced = await playInSlices(EVENTFUL_LINK);
-    expect(sliced.world.trace.value).toBe(whole.world.trace.value);
-    expect(sliced.world.steps.kept).toEqual(whole.world.steps.kept);
-    const other = await playLink("seed=8&at=4600000");
-    expect(other.world.trace.value).not.toBe(whole.world.trace.value);
-  });
 
   test("is reproducible when a node resumes after its client has given up", async () => {
     const link = "seed=35&do=831459.pause.2,1220271.write.2.x.19,2243265.resume.2&at=2590849";
@@ -54,24 +42,6 @@ describe("a run", () => {
     expect(rewound.world.trace.value).toBe(firstHash);
     await rewound.act({ kind: "pause", node: 2 });
     expect(rewound.plan.actions).toEqual([{ atUs: firstUs, action: { kind: "pause", node: 2 } }]);
-  });
-
-  test("steps back through every prompt, also through two of one instant", async () => {
-    const prompts = [];
-    let run = await playLesson(parseLink("lesson=replication").plan, ({ prompt }) =>
-      prompts.push(prompt.button),
-    );
-    const revisited = [];
-    while (run.answered > 0) {
-      const { atUs, plan } = run.previous;
-      const earlier = await startRun(plan);
-      await earlier.advance(atUs);
-      earlier.close();
-      expect(earlier.nowUs < run.nowUs || earlier.answered < run.answered).toBe(true);
-      if (earlier.prompt !== null) revisited.unshift(earlier.prompt.button);
-      run = earlier;
-    }
-    expect(revisited).toEqual(prompts);
   });
 
   test("shows an election timer that reaches zero when the node times out", async () => {
@@ -112,13 +82,6 @@ describe("a run", () => {
     expect(sentencesOf(run)).not.toMatch(/undefined|null|NaN/);
     return run;
   }
-
-  test("stays safe under random actions, and explains them", async () => {
-    for (const seed of [1, 2, 3]) {
-      const run = await playRandomly(seed, []);
-      expect(run.world.steps.kept.filter(({ tone }) => tone === "unsafe")).toEqual([]);
-    }
-  });
 
   test("survives random actions with every rule switched off", async () => {
     await playRandomly(4, SWITCHES);

@@ -1,7 +1,7 @@
 /** Moves stores through etcd's snapshot format, and feeds damaged files to the reader. */
+
 import { describe, expect, test } from "bun:test";
 import { encode } from "../../../../src/api/etcd/protocol/binary";
-import { BoltReader } from "../../../../src/api/etcd/snapshot/bolt-reader";
 import type { BoltBuckets } from "../../../../src/api/etcd/snapshot/bolt-writer";
 import {
   encodeRecord,
@@ -9,115 +9,27 @@ import {
   encodeU64,
   HASH_BYTES,
 } from "../../../../src/api/etcd/snapshot/database";
-import { EtcdSnapshot } from "../../../../src/api/etcd/snapshot/snapshot-reader";
-import { planSnapshot } from "../../../../src/api/etcd/snapshot/snapshot-writer";
 import { runToEnd } from "../../../../src/base/sliced";
 import { finalId } from "../../../../src/model/cluster-id";
 import { StartupError } from "../../../../src/model/errors";
-import { LEVEL_MAX } from "../../../../src/model/levels";
 import { KEY_BYTES_MAX, LEASE_TTL_MS_MAX } from "../../../../src/model/limits";
-import { ALWAYS, setTxn } from "../../../../src/model/single-key";
-import {
-  clusterId,
-  type Key,
-  type LeaseId,
-  leaseId,
-  logIndex,
-  revision,
-} from "../../../../src/model/types";
+import { clusterId, type Key, leaseId, logIndex, revision } from "../../../../src/model/types";
 import { RESTORE_STEP, rehearseRestore } from "../../../../src/store/directory/restore";
-import { KvProjection } from "../../../../src/store/kv/kv-projection";
-import { AppliedLog, text } from "../../../store/kv/applied-log";
+import { AppliedLog } from "../../../store/kv/applied-log";
 import { SnapshotRig } from "../../../store/snapshots/snapshot-rig";
-import { readRange } from "../../../support/projection-reads";
-import { seededRandom } from "../../../support/seeded-random";
 import { bytes, complete, contextOf, testEtcd } from "../test-calls";
-import { fileOf, finish, importSnapshot, writeBolt, writeSnapshot } from "./files";
-
-const { below, pick } = seededRandom("etcd snapshots");
-const LEASES = [7, 2n ** 62n + 1n, 2n ** 64n - 5n].map(leaseId);
-const ONCE = { idempotencyKey: null } as const;
-
-function createStore(level = LEVEL_MAX) {
-  const store = new KvProjection();
-  const log = new AppliedLog(store);
-  if (level > 0) log.command({ op: "raiseLevel", level, ...ONCE });
-  const put = (key: string, { lease, ttlMs }: { lease?: LeaseId; ttlMs?: number }) => {
-    const txn = setTxn(key as Key, text("v"), ALWAYS, lease, ttlMs);
-    return log.command({ ...txn, op: "txn", ...ONCE });
-  };
-  const change = (count: number) => {
-    for (let left = count; left > 0; left--) {
-      const [key, lease, choice] = [`k${below(30)}`, pick(LEASES), below(level > 0 ? 40 : 25)];
-      if (choice < 15) log.set(key, "ü".repeat(below(pick([3, 100, 4000]))));
-      else if (choice < 18) log.set(key, { kind: "bytes", bytes: Uint8Array.of(0xff, below(256)) });
-      else if (choice < 25) log.delete(key);
-      else if (choice < 33) put(key, { lease });
-      else if (choice < 37) log.command({ op: "grant", lease, ttlMs: 60_000, ...ONCE });
-      else if (choice < 39)
-        log.command({ op: "revoke", leases: [lease], isExpiry: false, ...ONCE });
-      else log.command({ op: "compact", revision: revision(below(store.revision + 1)), ...ONCE });
-    }
-  };
-  return { change, log, put, store };
-}
-
-const readKeys = (store: KvProjection, at = store.revision) =>
-  readRange(store, { key: "" as Key, end: "" as Key, revision: at }).items();
-
-/** Everything that a client can read. A watch may start after the compacted revision. */
-function describeStore(store: KvProjection) {
-  const { changes, compactedRevision: from, leases, revision: to } = store;
-  const first = changes.find(revision(from + 1));
-  return {
-    revisions: [from, to],
-    keys: Array.from({ length: to - from + 1 }, (_, at) => readKeys(store, revision(from + at))),
-    events: Array.from({ length: changes.end - first }, (_, at) =>
-      changes.read(first + at, { wantsPrevious: true }),
-    ),
-    leases: LEASES.map((id) => [leases.get(id)?.ttlMs, store.keysOfLease(id, 99).toSorted()]),
-  };
-}
-
-function save(store: KvProjection, timeMs: number | null = null): Buffer {
-  const image = runToEnd(store.openImage(0));
-  const file = writeSnapshot({ ...image, timeMs });
-  image.release();
-  return file;
-}
-
-const sourceOf = (file: Uint8Array) => ({
-  ...fileOf(file),
-  asImage: () => new EtcdSnapshot(fileOf(file), () => {}),
-});
+import { finish, importSnapshot, writeBolt, writeSnapshot } from "./files";
+import {
+  below,
+  createStore,
+  describeStore,
+  ONCE,
+  readKeys,
+  save,
+  sourceOf,
+} from "./snapshot-setup";
 
 describe("a snapshot of Balsa", () => {
-  test("has the keys, history and leases of its first step, whatever is applied later", () => {
-    for (let round = 0; round < 20; round++) {
-      const { change, log, store } = createStore(round % 10 === 0 ? 0 : LEVEL_MAX);
-      change(below(150));
-      const expected = describeStore(store);
-      const disturb = <Result>(steps: Iterator<unknown, Result>): Result => {
-        for (let step = steps.next(); ; step = steps.next()) {
-          if (step.done) return step.value;
-          change(5);
-          if (store.level > 0) log.command({ op: "compact", revision: store.revision, ...ONCE });
-        }
-      };
-      const { byteLength, chunks } = disturb(planSnapshot(disturb(store.openImage(0))));
-      const parts: Uint8Array[] = [];
-      for (const chunk of chunks) {
-        parts.push(chunk);
-        change(20);
-      }
-      const file = Buffer.concat(parts);
-      expect(file).toHaveLength(byteLength);
-      for (const one of [file, file.subarray(0, -HASH_BYTES)]) {
-        expect(describeStore(importSnapshot(one).store)).toEqual(expected);
-      }
-    }
-  });
-
   test("turns the TTLs of keys into leases with the remaining time", () => {
     const { log, put, store } = createStore();
     for (const [key, ttlMs] of Object.entries({ a: 30_100, b: 30_900, c: 5000 }))
@@ -356,26 +268,5 @@ describe("a damaged file", () => {
       file.writeUInt8(file.readUInt8(at) ^ (1 << below(8)), at);
       expect(() => importSnapshot(file)).toThrow("its SHA-256 does not match");
     }
-  });
-
-  test("without a hash is refused or restored, and never crashes the reader", () => {
-    // Most bytes are padding or values, so the damage goes to the headers and the records.
-    const reader = new BoltReader(fileOf(bare));
-    const targets = Array.from({ length: bare.length / 4096 }, (_, page) => page * 4096);
-    for (const { key, value } of ["key", "lease", "balsa"].flatMap((name) => [
-      ...reader.entries(name),
-    ])) {
-      targets.push(key.byteOffset - bare.byteOffset, value.byteOffset - bare.byteOffset);
-    }
-    let refused = 0;
-    for (let round = 0; round < 600; round++) {
-      const file = Buffer.from(bare);
-      for (let left = 1 + below(3); left > 0; left--) {
-        const at = Math.min(pick(targets) + below(32), file.length - 8);
-        file.fill(pick([0, 0xff, below(256)]), at, at + pick([1, 1, 2, 8]));
-      }
-      if (isRefused(file)) refused++;
-    }
-    expect(refused).toBeGreaterThan(200);
   });
 });

@@ -5,8 +5,6 @@ import { z } from "zod";
 import { JsonText } from "../../../../src/client";
 import { applyUpdate } from "../../../../src/client/keys/update";
 import { startBalsa } from "../../../../src/simulation/testing";
-import { seededRandom } from "../../../support/seeded-random";
-import { LIBRARY_NAMES, tryEdit } from "./edits";
 
 const update = async (schema, stored, change) =>
   (await applyUpdate("k", structuredClone(stored), schema, change)).next;
@@ -244,17 +242,6 @@ test("refuses a moved value whose stored form would be read differently", async 
   const schema = z.object({ a: z.array(z.string().trim()), b: z.array(z.string()) });
   const updating = update(schema, { a: [" x"], b: [] }, ({ a }) => ({ a: [], b: a }));
   await expect(updating).rejects.toMatchObject(refusalOf("b.0"));
-});
-
-test.each(LIBRARY_NAMES)("generated edits with %s store no wrong value", async (library) => {
-  const random = seededRandom();
-  const counts = { right: 0, refused: 0 };
-  for (let round = 0; round < 200; round++) {
-    const { label, outcome } = await tryEdit(random, library);
-    expect(outcome, label).not.toBe("wrong");
-    counts[outcome]++;
-  }
-  expect(counts.right).toBeGreaterThan(90);
 });
 
 test("update returns what a read returns, and gives a TTL only to a new key", async () => {
