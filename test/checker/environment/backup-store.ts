@@ -12,6 +12,12 @@ export type TargetCall = "list" | "chunk" | "commit" | "remove";
 /** `lost` applies the call, but reports a failure. */
 export type TargetFault = "fail" | "hang" | "lost" | null;
 
+export const DAY_MS = 86_400_000;
+
+/** The days, in UTC, on which these backups were taken. */
+export const daysOf = (backups: readonly { readonly wallMs: number }[]): ReadonlySet<number> =>
+  new Set(backups.map(({ wallMs }) => Math.floor(wallMs / DAY_MS)));
+
 export class BackupStore {
   readonly files = new Map<string, Uint8Array>();
   /** The names of all complete uploads, oldest first. */
@@ -135,6 +141,13 @@ export class BackupStore {
     const left = this.uploads.filter((one) => this.files.has(one) && this.#isListed(one));
     if (left.length < this.settings.keep) {
       this.cluster.violate(BACKUPS_RETAINED, `${left.length} are left after ${name} was deleted`);
+    }
+    const daysLeft = daysOf(findBackups(this.uploads.filter((one) => this.files.has(one))));
+    if (
+      daysLeft.size < this.settings.keepDays &&
+      !daysOf(findBackups([name])).isSubsetOf(daysLeft)
+    ) {
+      this.cluster.violate(BACKUPS_RETAINED, `${name} was the last backup of its day`);
     }
     const revisionOf = (one: string) => Number(/-r(\d+)-/.exec(one)?.[1]);
     if (left.every((one) => revisionOf(one) < revisionOf(name))) {

@@ -9,15 +9,15 @@ import { BackupRun } from "../../../src/actors/backups/backup-run";
 import { BACKUP_STALL_MS, BackupScheduler } from "../../../src/actors/backups/backup-scheduler";
 import { KeyVersions } from "../../../src/store/kv/key-versions";
 import { BACKUP_NOT_REPEATED, BACKUP_UP_TO_DATE, BACKUPS_RETAINED } from "../check-names";
-import { BackupStore } from "../environment/backup-store";
+import { BackupStore, DAY_MS, daysOf } from "../environment/backup-store";
 import { type Mutant, replace } from "./mutant";
 import type { Script, Stage } from "./script";
 
-const SETTINGS = { intervalMs: 1000, keep: 2, keepDays: 0 };
+const SETTINGS = { intervalMs: 1000, keep: 2 };
 
 /** Restarts the nodes with a backup schedule. */
-function startBackups({ kit, run }: Stage): BackupStore {
-  const store = new BackupStore(run.cluster, SETTINGS);
+function startBackups({ kit, run }: Stage, keepDays = 0): BackupStore {
+  const store = new BackupStore(run.cluster, { ...SETTINGS, keepDays });
   for (const node of kit.nodes) kit.kill(node);
   for (const node of kit.nodes) kit.boot(node);
   return store;
@@ -34,18 +34,31 @@ function writeAndBackUp(stage: Stage, store: BackupStore, text: string): void {
   demandCurrent(stage, store, 5000);
 }
 
-/** Crashes, partitions and wrong clocks, while the target fails and is slow at random. */
-export const backupsUnderFaults: Script = {
+/** Whether the store has only the newest backups and the first of each of `keepDays` days. */
+function hasNoExpired({ backups, files, settings, uploads }: BackupStore): boolean {
+  const own = backups.filter(({ name }) => uploads.includes(name));
+  const daily = own.slice(settings.keep);
+  // The other cluster's file remains, and nothing of an interrupted upload.
+  const isClean = files.size === own.length + 1 && own.length >= settings.keep;
+  return isClean && daily.length <= settings.keepDays && daysOf(daily).size === daily.length;
+}
+
+/** Crashes, partitions and wrong clocks, while days pass and the target fails or is slow. */
+const underFaults = (keepDaysMin: number, keepDaysMax: number): Script => ({
   seedsMax: 2,
   play(stage) {
     const { kit, run } = stage;
-    const store = startBackups(stage);
+    const calendar = run.cluster.random.fork("days");
+    const store = startBackups(stage, calendar.whole(keepDaysMin, keepDaysMax));
     const random = run.cluster.random.fork("backups");
     store.files.set("balsa-another-01-000001-20200101T000000Z-r1-i1.backup", new Uint8Array());
     store.delayMs = () => random.next() ** 4 * 600;
     store.listingLagMs = () => (random.next() < 0.3 ? random.next() * 2500 : 0);
     store.fault = () => (random.next() < 0.06 ? (random.next() < 0.5 ? "fail" : "lost") : null);
     for (let round = 0; round < 12; round++) {
+      if (keepDaysMax > 0 && calendar.chance(0.4)) {
+        for (const node of kit.nodes) node.wallOffsetMs += DAY_MS;
+      }
       const leader = kit.leader();
       stage.write(leader, `${round}`);
       kit.run(random.next() * 2000);
@@ -53,7 +66,7 @@ export const backupsUnderFaults: Script = {
       if (chance < 0.25) kit.losePower(leader);
       else if (chance < 0.5) kit.isolate(leader);
       else if (chance < 0.65) kit.pause(leader);
-      else if (chance < 0.8) leader.wallOffsetMs = (random.next() - 0.5) * 86_400_000;
+      else if (chance < 0.8) leader.wallOffsetMs += (random.next() - 0.5) * DAY_MS;
       kit.run(random.next() * 2000);
       kit.heal();
       kit.resume(leader);
@@ -65,10 +78,9 @@ export const backupsUnderFaults: Script = {
     kit.run(3000);
     writeAndBackUp(stage, store, "last");
     kit.run(500);
-    // The other cluster's file remains, and nothing of an interrupted upload.
-    stage.demand(BACKUPS_RETAINED, () => store.files.size === SETTINGS.keep + 1, 0);
+    stage.demand(BACKUPS_RETAINED, () => hasNoExpired(store), 0);
   },
-};
+});
 
 const deletedBeforeUpload: Mutant = {
   id: "backup-deleted-before-upload",
@@ -89,7 +101,34 @@ const deletedBeforeUpload: Mutant = {
         },
     ),
   ],
-  script: backupsUnderFaults,
+  script: underFaults(0, 0),
+};
+
+const dailyBackupsDeleted: Mutant = {
+  id: "daily-backups-deleted",
+  bug: "Retention keeps only the newest backups, and not the first of each day.",
+  source: "ours: the first backup of each of the last days is kept",
+  caughtBy: [BACKUPS_RETAINED],
+  patches: (countCall) => [
+    replace<BackupPruner["prune"]>(
+      BackupPruner.prototype,
+      "prune",
+      (original) =>
+        async function (this: BackupPruner, run, expired) {
+          const [name] = expired;
+          if (name === undefined) return original.call(this, run, expired);
+          countCall();
+          const names = await run.list(name.slice(0, name.indexOf("-", "balsa-".length)));
+          const older = findBackups(names).slice(SETTINGS.keep);
+          return original.call(
+            this,
+            run,
+            older.map((backup) => backup.name),
+          );
+        },
+    ),
+  ],
+  script: underFaults(2, 5),
 };
 
 const uploadNeverTimesOut: Mutant = {
@@ -337,6 +376,7 @@ const followersTrustLeader: Mutant = {
 
 export const backupMutants: readonly Mutant[] = [
   deletedBeforeUpload,
+  dailyBackupsDeleted,
   uploadNeverTimesOut,
   listingIgnored,
   unlistedBackupCounted,
