@@ -1,10 +1,13 @@
 /**
- * Applies the same timeout to every test. Bun resets the timeout to 5 s for each file and has no
- * setting for it, so this plugin sets it whenever a file is loaded.
+ * Limits how long a quick test may sleep, and applies the same timeout to every test. Bun resets
+ * the timeout to 5 s for each file and has no setting for it, so a plugin sets it for each file.
  */
 import { setDefaultTimeout } from "bun:test";
 import { plugin } from "bun";
+import { limitSleep } from "./support/sleep-limit";
 import { TEST_MS_MAX } from "./support/timeouts";
+
+limitSleep();
 
 plugin({
   name: "test-timeout",

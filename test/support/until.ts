@@ -1,4 +1,5 @@
 /** Polling in real time, for what a test can neither await nor reach with a fake clock. */
+import { meters } from "./sleep-meter";
 import { EVENT_MS_MAX } from "./timeouts";
 
 export interface UntilOptions {
@@ -11,11 +12,17 @@ export interface UntilOptions {
 }
 
 type NotYet = false | null | undefined;
+type Probe<Result> = () => Promise<Result | NotYet> | Result | NotYet;
 
 /** Returns the first result of `probe` that is not false, null or undefined, or times out. */
-export async function until<Result>(
-  probe: () => Promise<Result | NotYet> | Result | NotYet,
-  { intervalMs = 1, retriesErrors = false, timeoutMs = EVENT_MS_MAX, what }: UntilOptions = {},
+export function until<Result>(probe: Probe<Result>, options: UntilOptions = {}): Promise<Result> {
+  // The number of polls depends on the machine, so they do not count toward the limit on sleep.
+  return meters.exit(() => poll(probe, options));
+}
+
+async function poll<Result>(
+  probe: Probe<Result>,
+  { intervalMs = 1, retriesErrors = false, timeoutMs = EVENT_MS_MAX, what }: UntilOptions,
 ): Promise<Result> {
   const endMs = performance.now() + timeoutMs;
   for (;;) {
