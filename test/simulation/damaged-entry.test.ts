@@ -4,10 +4,6 @@ import { trusted } from "../../src/simulation/cluster/pending-request";
 import { damageLeadersLog, damageWhileRunning, listRecords } from "../checker/log-damage";
 import { playScript, type Stage } from "../checker/mutants/script";
 
-test.each(["1", "2", "3"])("a follower that needs the entry catches up, seed %s", (seed) =>
-  playScript(damageWhileRunning, seed, {}),
-);
-
 test.each([
   { from: null, isReverse: false },
   { from: null, isReverse: true },

@@ -1,81 +1,18 @@
 /** The cluster stays available when the leader's disk fills up and the others have space. */
-import { describe, expect, test } from "bun:test";
-import { type Simulation, simulate } from "../../src/simulation/cluster/simulation";
+
+import { expect, test } from "bun:test";
 import type { SimulatedNode } from "../../src/simulation/node/node";
 import { inspect } from "../support/inspect";
-
-/** Larger than a simulated node's disk reserve plus its preallocated log space. */
-const HUGE = "x".repeat(20_000);
-const SMALL = "x".repeat(200);
-/** Two intervals of the disk check. */
-const NOTICED_MS = 2000;
-
-/** Reduces a disk's capacity to its current usage. */
-const fill = ({ disk }: SimulatedNode) => {
-  disk.capacityBytes = disk.usedBytes;
-};
-const empty = ({ disk }: SimulatedNode) => {
-  disk.capacityBytes = Number.POSITIVE_INFINITY;
-};
-const contextOf = ({ running }: SimulatedNode) => {
-  if (!running) throw new Error("the node is not running");
-  return inspect(running).context;
-};
-
-/** Three nodes that have served for a while, the leader first. */
-function three(seed: number, options: { nodes?: number; streams?: boolean } = {}) {
-  const sim = simulate({ seed, nodes: 3, ...options });
-  sim.set("key", "1").wait();
-  sim.run(1000);
-  const leader = sim.leader();
-  return { sim, leader, others: sim.others(leader) };
-}
-
-/** Sets keys until the leader sees that this disk is full. Every set must succeed. */
-function setUntilFull(sim: Simulation, node: SimulatedNode) {
-  for (let count = 0; !contextOf(sim.leader()).fullDisks.has(node.id); count++) {
-    sim.set(`key-${count % 3}`, SMALL, { on: node }).wait();
-  }
-}
-
-for (const streams of [false, true])
-  describe(streams ? "streams" : "messages", () => {
-    test("a leader at its disk reserve transfers leadership and rejects no write", () => {
-      for (let seed = 1; seed <= 3; seed++) {
-        const { sim, leader } = three(seed, { streams });
-        fill(leader);
-        setUntilFull(sim, leader);
-        for (let count = 0; count < 10; count++) {
-          for (const on of sim.nodes) sim.set("after", `${count}`, { on }).wait();
-        }
-        expect(sim.leader().id).not.toBe(leader.id);
-        sim.delete("after", { on: leader }).wait();
-        const { term } = inspect(sim.leader())?.raft.roleStatus ?? {};
-        sim.run(3000);
-        expect(inspect(sim.leader())?.raft.roleStatus.term).toBe(term);
-      }
-    });
-
-    test("a completely full leader transfers leadership and keeps tracking the leader", () => {
-      for (let seed = 1; seed <= 3; seed++) {
-        const { sim, leader } = three(seed, { streams });
-        fill(leader);
-        sim.set("huge", HUGE, { on: leader }).wait();
-        expect(leader.running?.log.isFull).toBe(true);
-        for (let count = 0; count < 10; count++) {
-          for (const on of sim.nodes) sim.set("after", `${count}`, { on }).wait();
-        }
-        sim.run(3000);
-        const successor = sim.leader();
-        expect(successor.id).not.toBe(leader.id);
-        expect(contextOf(leader).leaderId).toBe(successor.id);
-        empty(leader);
-        sim.run(NOTICED_MS);
-        sim.until(() => sim.isAgreed);
-        expect(sim.textAt(leader, "after")).toBe("9");
-      }
-    });
-  });
+import {
+  contextOf,
+  empty,
+  fill,
+  HUGE,
+  NOTICED_MS,
+  SMALL,
+  setUntilFull,
+  three,
+} from "./full-leader-setup";
 
 test("no write is rejected if the disk fills right after a quorum check", () => {
   const { sim, leader } = three(1);

@@ -1,46 +1,16 @@
 /** Concurrent calls of `add` that share a transaction. */
+
 import { expect, mock, test } from "bun:test";
 import { JsonText } from "../../../src/client";
 import { BATCHED_BYTES_MAX } from "../../../src/client/model/limits";
 import { SHARED_JOBS_MIN } from "../../../src/client/queue/shared-adds";
-import { type Intercept, refusal, startStage, unannounced } from "./queue-stage";
+import { type Intercept, refusal, unannounced } from "./queue-stage";
+import { isShared, range, setUp } from "./shared-adds-setup";
 
-const range = (length: number) => Array.from({ length }, (_, at) => at);
 const hangUp = () => Promise.reject(TypeError("socket hang up"));
-const isShared = (body: string) => body.includes("/~added/") && body.includes("/jobs/");
+
 const onShared = (replace) => ({
   intercept: ((body, send) => (isShared(body) ? replace(send) : null)) as Intercept,
-});
-
-function setUp(limits?) {
-  const stage = startStage(limits);
-  const { client, cluster, queue, requests, settle } = stage;
-  /** Returns the result or the error of each call. */
-  const all = (calls: Promise<unknown>[]) =>
-    settle(Promise.all(calls.map((call) => call.catch((error) => error))));
-  const burst = (producer, count = 10, options = {}) =>
-    all(range(count).map((value) => producer.add(value, options)));
-  /** Runs the waiting jobs, and returns their values. */
-  const drain = () => {
-    const runs: unknown[] = [];
-    const worker = settle(queue.work(({ value }) => void runs.push(value)));
-    cluster.run(3000);
-    settle(worker.close());
-    return runs;
-  };
-  const markers = () => settle(client.count("q/delayed/~added/"));
-  const sharedCount = () => requests.filter(isShared).length;
-  return { ...stage, all, burst, drain, markers, sharedCount };
-}
-
-test("a burst shares transactions, and its jobs keep their IDs and their order", () => {
-  using stage = setUp();
-  const results = stage.burst(stage.spawn().queue, 100);
-  expect(stage.sharedCount()).toBe(2);
-  expect(results.every(({ added }) => added)).toBe(true);
-  const jobs = stage.all(results.map(({ id }) => stage.queue.get(id)));
-  expect(jobs.map(({ value }) => value)).toEqual(range(100));
-  expect(stage.drain()).toEqual(range(100));
 });
 
 test.each([
@@ -94,19 +64,6 @@ test.each([
   expect(results[10]).toMatchObject(expected);
   expect(stage.sharedCount()).toBeGreaterThan(0);
   expect(stage.drain()).toEqual(["first", ...range(21).filter((at) => at !== 10)]);
-});
-
-test("a taken ID does not change the order of a burst", () => {
-  using stage = setUp();
-  stage.settle(stage.queue.add("taken", { id: "3", delayMs: 1e6 }));
-  const runs: unknown[] = [];
-  stage.settle(stage.queue.work(({ value }) => void runs.push(value)));
-  const intercept: Intercept = (_, send) => send().finally(() => producer.host.sleep(5));
-  const producer = stage.spawn({ batching: true, intercept });
-  stage.settle(producer.queue.counts());
-  stage.all(range(100).map((at) => producer.queue.add(at, at === 3 ? { id: "3" } : {})));
-  stage.until(() => runs.length === 99);
-  expect(runs).toEqual(range(100).filter((at) => at !== 3));
 });
 
 test("a shared transaction omits its results, and adds each job once", () => {

@@ -1,8 +1,6 @@
 /** Tests of the behavior that all commands share: options, endpoints, errors and exit codes. */
 import { describe, expect, test } from "bun:test";
-import { projectRoot } from "../../architecture/source";
 import { fakeResponse, problem } from "../../client/fake-network";
-import { requires } from "../../support/requirements";
 import { TestCli } from "./command-line";
 
 const [A, B, C] = [1, 2, 3].map((at) => `http://127.0.0.1:808${at}`) as [string, string, string];
@@ -253,21 +251,6 @@ describe("arguments that are not UTF-8", () => {
     const input = JSON.stringify({ then: [{ set: "a\uFFFD", value: 1 }] });
     expect(await cli.run(["txn"], { input })).toMatchObject({ code: 0 });
     expect((await cli.run(["list"])).out).toContain("a\uFFFD");
-  });
-
-  const isLinux = requires(process.platform === "linux", "not Linux");
-  test.if(isLinux)("are detected by the real executable", async () => {
-    const program = `exec "$0" src/balsa.ts --endpoints 127.0.0.1:1 get "$(printf "$1")"`;
-    const run = async (text: string) => {
-      const child = Bun.spawn(["sh", "-c", program, process.execPath, text], {
-        cwd: projectRoot,
-        stdout: "ignore",
-        stderr: "pipe",
-      });
-      return new Response(child.stderr).text();
-    };
-    expect(await run("caf\\351")).toContain("is not UTF-8");
-    expect(await run("caf\\303\\251")).toContain("no node can be reached");
   });
 });
 

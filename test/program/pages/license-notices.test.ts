@@ -2,15 +2,9 @@ import { afterAll, expect, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, win32 } from "node:path";
-import {
-  LicenseNotices,
-  NOTICES_FILE,
-  packageFolder,
-} from "../../../src/program/pages/license-notices";
+import { LicenseNotices, packageFolder } from "../../../src/program/pages/license-notices";
 import { reportFiles } from "../../../src/program/pages/static-files";
-import { projectRoot } from "../../architecture/source";
 import { noticedNames } from "../../support/notices";
-import { runProgram } from "../../support/run-program";
 
 const root = mkdtempSync(join(tmpdir(), "balsa-notices-"));
 afterAll(() => rmSync(root, { recursive: true }));
@@ -57,14 +51,6 @@ test("a report has the notices of its own libraries", async () => {
   expect(noticedNames(text)).toEqual(expect.arrayContaining(["elkjs", "preact"]));
   expect(noticedNames(text)).not.toContain("elysia");
   expect(text).toContain("Eclipse Public License");
-});
-
-test("the static playground has the notices of its libraries", async () => {
-  const folder = join(root, "playground");
-  const command = [process.execPath, "scripts/build-playground.ts", folder];
-  expect(await runProgram(command, { cwd: projectRoot })).toMatchObject({ exitCode: 0 });
-  const names = noticedNames(await Bun.file(join(folder, NOTICES_FILE)).text());
-  expect(names).toEqual(expect.arrayContaining(["elkjs", "elysia", "preact", "xstate"]));
 });
 
 test("finds the innermost package in a Windows path", () => {

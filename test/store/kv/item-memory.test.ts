@@ -1,7 +1,6 @@
 /** Tests that the arena finds items after they move, and frees unused memory. */
+
 import { describe, expect, test } from "bun:test";
-import type { ByteSlice } from "../../../src/codec/byte-writer";
-import { encodeItem } from "../../../src/store/kv/item-bytes";
 import {
   CHUNK_BYTES_MAX,
   CHUNK_BYTES_MIN,
@@ -9,25 +8,7 @@ import {
   type Slot,
 } from "../../../src/store/kv/item-memory";
 import { randomFrom, seededRandom } from "../../support/seeded-random";
-import { newItem } from "./new-item";
-
-const encoded = (...item: Parameters<typeof newItem>) => encodeItem(newItem(...item));
-
-type Expected = ReadonlyMap<Slot, { readonly key: string; readonly text: string }>;
-
-function expectItems(memory: ItemMemory, expected: Expected): void {
-  for (const [slot, { key, text }] of expected) {
-    const item = memory.open(slot).toKeyValue();
-    expect(item.key).toBe(key);
-    expect(item.value).toEqual({ kind: "text", text });
-  }
-}
-
-/** Replaces the item in `slot`. */
-function replace(memory: ItemMemory, slot: Slot, item: ByteSlice): Slot {
-  memory.remove(slot);
-  return memory.add(item);
-}
+import { encoded, expectItems, replace } from "./item-memory-setup";
 
 describe("ItemMemory", () => {
   test("frees an empty chunk's buffer without waiting for the garbage collector", () => {
@@ -78,25 +59,6 @@ describe("ItemMemory", () => {
     expect(memory.open(copied).toKeyValue()).toEqual(other.open(slot).toKeyValue());
   });
 
-  test("uses a few KiB for a few items, and at most 1.25 times the live size for many", () => {
-    const memory = new ItemMemory();
-    const slots = [memory.add(encoded("k", "v"))];
-    expect(memory.byteLength).toBe(CHUNK_BYTES_MIN);
-    const text = "x".repeat(980);
-    for (let count = 1; count < 4_000; count++) slots.push(memory.add(encoded(`${count}`, text)));
-    const { below } = seededRandom("item memory space");
-    let largest = 0;
-    for (let write = 0; write < 40_000; write++) {
-      const at = below(slots.length);
-      slots[at] = replace(memory, slots[at] ?? 0, encoded(`${write}`, text));
-      largest = Math.max(largest, memory.byteLength);
-    }
-    expect(largest).toBeLessThan(1.25 * 4_000 * 1_005 + CHUNK_BYTES_MAX);
-    for (const slot of slots) memory.remove(slot);
-    // The current chunk is retained.
-    expect(memory.byteLength).toBeLessThanOrEqual(CHUNK_BYTES_MAX);
-  });
-
   test("frees the old values of a key regardless of their size", () => {
     const memory = new ItemMemory();
     memory.add(encoded("still", "here"));
@@ -107,28 +69,6 @@ describe("ItemMemory", () => {
     }
     expect(memory.byteLength).toBeLessThan(5 * CHUNK_BYTES_MAX);
     expect(memory.open(slot).toKeyValue().value).toEqual({ kind: "text", text: "x".repeat(10) });
-  });
-
-  test("wastes little space when short items lie between removed long ones", () => {
-    // Items larger than a chunk, exactly as large, and too large for two to share one.
-    for (const length of [2 * CHUNK_BYTES_MAX, CHUNK_BYTES_MAX - 100, 0.7 * CHUNK_BYTES_MAX]) {
-      const memory = new ItemMemory();
-      const long = () => encoded("long", "x".repeat(length));
-      let slot = memory.add(long());
-      const texts = Array.from({ length: 100 }, (_, at) => `${at} `.repeat(500));
-      const slots = texts.map((text, at) => {
-        slot = replace(memory, slot, long());
-        return memory.add(encoded(`short ${at}`, text));
-      });
-      expect(memory.byteLength).toBeLessThan(
-        length + 2 * CHUNK_BYTES_MAX + 2 * texts.join("").length,
-      );
-      expectItems(
-        memory,
-        new Map(slots.map((short, at) => [short, { key: `short ${at}`, text: texts[at] ?? "" }])),
-      );
-      expect(memory.open(slot).key()).toBe("long");
-    }
   });
 
   test("moves nothing when items are removed in the order of their creation", () => {

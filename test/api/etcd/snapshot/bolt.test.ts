@@ -1,29 +1,10 @@
 /** Property tests of the bbolt reader and writer. */
+
 import { expect, test } from "bun:test";
 import { type BoltEntry, META, metaChecksum } from "../../../../src/api/etcd/snapshot/bolt-format";
-import { BoltReader, DamagedFile } from "../../../../src/api/etcd/snapshot/bolt-reader";
-import { seededRandom } from "../../../support/seeded-random";
+import { BoltReader } from "../../../../src/api/etcd/snapshot/bolt-reader";
+import { BRANCH, below, createEntries, findPages, intact, LEAF, PAGE, pick } from "./bolt-setup";
 import { fileOf, writeBolt } from "./files";
-
-const { below, pick } = seededRandom("bolt");
-const PAGE = 4096;
-const [BRANCH, LEAF] = [1, 2];
-
-function createEntries(count: number, keyBytes: number, valueBytesMax: number) {
-  return Array.from({ length: count }, (_, at) => ({
-    key: Buffer.from(`${at}`.padStart(6, "0").padEnd(keyBytes, "k")),
-    value: Buffer.alloc(below(valueBytesMax + 1), at),
-  }));
-}
-
-/** The offsets of the pages of one type, without overflow pages. */
-function findPages(file: Buffer, type: number): number[] {
-  const found: number[] = [];
-  for (let at = 0; at < file.length; at += PAGE * (1 + file.readUInt32LE(at + 12))) {
-    if (file.readUInt16LE(at + 8) === type) found.push(at);
-  }
-  return found;
-}
 
 const flatten = (all: Iterable<BoltEntry>) =>
   Array.from(all).flatMap(({ key, value }) => [key, value]);
@@ -42,8 +23,6 @@ test("reads what was written, and every branch has two children", () => {
   }
 });
 
-const entries = createEntries(2000, 300, 50);
-const intact = writeBolt({ a: () => entries });
 const [branch = 0] = findPages(intact, BRANCH);
 const [leaf = 0, secondLeaf = 0] = findPages(intact, LEAF);
 const setMeta = (file: Buffer, offset: number, value: number) => {
@@ -72,29 +51,4 @@ test.each<[string, (file: Buffer) => unknown, RegExp]>([
   const file = Buffer.from(intact);
   alter(file);
   expect(() => readAll(file)).toThrow(cause);
-});
-
-test("reads no more than twice the size of a file with random page headers", () => {
-  const pages = [...findPages(intact, BRANCH), ...findPages(intact, LEAF).slice(0, 20)];
-  let refused = 0;
-  for (let round = 0; round < 300; round++) {
-    const file = Buffer.from(intact);
-    for (let left = 1 + below(3); left > 0; left--) {
-      const value = pick([0, 1, below(intact.length / PAGE), 2 ** 32 - 1, below(2 ** 32)]);
-      file.writeUInt32LE(value, pick(pages) + 4 * below(16));
-    }
-    let readBytes = 0;
-    const read = (position: number, length: number) => {
-      readBytes += length;
-      return file.subarray(position, position + length);
-    };
-    try {
-      Array.from(new BoltReader({ ...fileOf(file), read }).entries("a"));
-    } catch (error) {
-      expect(error).toBeInstanceOf(DamagedFile);
-      refused++;
-    }
-    expect(readBytes).toBeLessThan(2 * file.length);
-  }
-  expect(refused).toBeGreaterThan(150);
 });

@@ -2,11 +2,9 @@
 import { describe, expect, test } from "bun:test";
 import { connect, createServer } from "node:net";
 import { networkInterfaces } from "node:os";
-import { join } from "node:path";
 import { StartupError } from "../../../../src/model/errors";
 import { BODY_BYTES_MAX } from "../../../../src/model/limits";
 import { listenApi } from "../../../../src/program/node/client-ports";
-import { runProgram } from "../../../support/run-program";
 import { until } from "../../../support/until";
 import { replacePieces, testApi } from "../test-api";
 import { sendAndClose, serve } from "../test-server";
@@ -69,13 +67,6 @@ describe("a backup releases its copy of the state", () => {
     begun.resolve();
     await until(() => node.pinnedCopies === 0);
     expect(node.pinnedCopies).toBe(0);
-  });
-
-  test("when encoding fails", async () => {
-    const program = join(import.meta.dir, "failing-backup.ts");
-    const { stderr, stdout } = await runProgram([process.execPath, program]);
-    expect(stderr).toContain("the encoder failed");
-    expect(JSON.parse(stdout)).toEqual({ download: "rejected", pinnedCopies: 0 });
   });
 
   function* endless() {

@@ -1,6 +1,5 @@
 /** The complete problem body for every status and error code of the API. */
 import { describe, expect, test } from "bun:test";
-import { join } from "node:path";
 import { toProblem } from "../../../../src/api/rest/http/problem";
 import { rejectionError } from "../../../../src/api/service/rejections";
 import {
@@ -124,18 +123,6 @@ describe("a node error", () => {
     expect((await send("GET", "/get/k")).json()).toEqual({ ...body, outcome: null });
     expect(internalErrors).toEqual([fault, fault]);
   });
-});
-
-describe("a failed assertion in a request exits the process and logs its location", () => {
-  for (const place of ["read", "write", "metrics", "backup"]) {
-    test(place, async () => {
-      const program = join(import.meta.dir, "failing-api.ts");
-      const child = Bun.spawn([process.execPath, program, place], { stderr: "pipe" });
-      const stderrText = await new Response(child.stderr).text();
-      expect(stderrText).toStartWith(`balsa: assertion_failed: reached ${place}, at `);
-      expect(await child.exited).toBe(1);
-    });
-  }
 });
 
 describe("an unknown path gets 404", () => {

@@ -6,7 +6,6 @@ import {
   SCAN_REUSE_FACTOR,
 } from "../../../../src/api/rest/monitoring/memory-holders";
 import { BudgetsAnswer, UsageAnswer } from "../../../../src/api/rest/monitoring/usage-schemas";
-import { timedOut } from "../../../../src/model/errors";
 import { USAGE_ITEMS_MAX, USAGE_WRITERS_SHOWN } from "../../../../src/model/limits";
 import { healthyDiagnostics, stubMonitor } from "../../../observe/static-diagnostics";
 import { guardedApi } from "../accounts/accounts";
@@ -234,17 +233,5 @@ describe("what holds a nearly full quota", () => {
     elapse(1);
     await holders.describe({});
     expect(node.seen("usage")).toHaveLength(2);
-  });
-
-  test("`why` responds if the scan fails or does not finish", async () => {
-    const api = testApi(options);
-    const { node, send } = api;
-    showQuota(api);
-    await node.put([["a/1", text(85)]]);
-    node.on("usage", () => Promise.reject(timedOut("busy", null)));
-    expect((await send("GET", "/v1/why")).status).toBe(200);
-    node.on("usage", ({ skipsKeys }, proceed) => (skipsKeys ? proceed() : new Promise(() => {})));
-    const { summary } = (await send("GET", "/v1/why")).json();
-    expect(summary).toEndWith("; keys hold 83.1 KiB; balsa usage shows more");
   });
 });
