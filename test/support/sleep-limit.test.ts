@@ -12,6 +12,7 @@ import { test } from "bun:test";
 import { spawn } from "node:child_process";
 import { setTimeout as sleep } from "node:timers/promises";
 import { sleep as sleepOn } from "${import.meta.dir}/../../src/api/service/sleep";
+import { defaultRuntime, pause } from "${import.meta.dir}/../../src/client/http/runtime";
 import { bunClock } from "${import.meta.dir}/../../src/platform/clock";
 import { until } from "${import.meta.dir}/until";
 const repeat = async (times, step) => { for (let at = 0; at < times; at++) await step(); };
@@ -37,6 +38,7 @@ const ALLOWED = {
   "an aborted sleep": "sleep(5000, null, { signal: AbortSignal.timeout(1) }).catch(() => {})",
   polls: "until(hasPassed(1100), { intervalMs: 100 })",
   "polls for a process": "spawn('true') && repeat(21, () => sleep(50))",
+  "the pauses of a client": "pause(defaultRuntime, 1001)",
   "a poll that times out": "until(() => sleep(1001, true))",
   "a timer in the background": "setTimeout(() => {}, 1001) && until(hasPassed(1100))",
   "a loop that it leaves running": "void repeat(11, () => sleep(100))",

@@ -3,8 +3,8 @@
  *
  * A sleep is a real timer that a promise waits for. It counts with its requested delay once it has
  * fired, and overlapping sleeps count once, so the result does not depend on the machine's speed.
- * What does depend on it is not counted: polls, timers that only run a callback, and whatever
- * earlier tests have left running.
+ * What does depend on it is not counted: polls, renewals, timers that only run a callback, and
+ * whatever earlier tests have left running.
  */
 import * as bunTest from "bun:test";
 import timers from "node:timers/promises";
@@ -14,6 +14,8 @@ import { type Meter, meters } from "./sleep-meter";
 const SLEEP_MS_MAX = 1000;
 /** In a test that has started a process, a sleep up to this long is a poll for that process. */
 const POLL_MS_MAX = 50;
+/** Clients and lock waiters renew and retry in the background for as long as a test runs. */
+const BACKGROUND = /\/src\/(client|api\/service\/locks)\//;
 
 const ignored = bunfig.test.pathIgnorePatterns.map((pattern) => new Bun.Glob(`**/${pattern}`));
 
@@ -25,7 +27,7 @@ function startTimer(delayMs: number, isSleep: (origin: Error) => boolean) {
   const endMs = meter.sleptMs + delayMs;
   const origin = new Error(`a sleep of ${delayMs} ms`);
   return () => {
-    if (endMs <= meter.sleptMs || !isSleep(origin)) return;
+    if (endMs <= meter.sleptMs || !isSleep(origin) || BACKGROUND.test(origin.stack)) return;
     meter.sleptMs = endMs;
     if (endMs > SLEEP_MS_MAX) meter.excess ??= origin;
   };
