@@ -14,6 +14,7 @@ import type { ClusterObserver, SimulatedNode } from "../../../src/simulation/nod
 import type { IdempotencyLimits } from "../../../src/store/kv/idempotency";
 import type { KeyPage, KeyRange } from "../../store/kv/pages";
 import type { Origin } from "../environment/old-directory";
+import { jobOperationsOf } from "./job-model";
 import { canonicalResult, KvModel } from "./kv-model";
 import { requestFingerprint, valueText } from "./result-cache-model";
 import { canonicalItem, itemText, resultsText } from "./txn-model";
@@ -30,9 +31,14 @@ export interface Floor {
 export function commandIdentity(command: Command | WriteCall): string | null {
   const { idempotencyKey } = command;
   if (idempotencyKey !== null) return `${idempotencyKey} ${requestFingerprint(command)}`;
-  if (command.op === "txn") return requestFingerprint(command);
+  if (command.op === "txn") return isOfWorker(command) ? null : requestFingerprint(command);
   return command.op === "set" ? valueText(command) : null;
 }
+
+/** Equal claims, endings and renewals can be different requests. `QueueModel` checks their effects. */
+const isOfWorker = (txn: Txn): boolean =>
+  jobOperationsOf(txn).some(({ op }) => op === "claimJobs" || op === "endJob") ||
+  txn.success.some((step) => step.op === "touch" && step.key.includes("/workers/"));
 
 /** Returns whether an injected fault explains this wrong result. */
 type Excuse = (node: SimulatedNode, result: CommandResult) => boolean;

@@ -1,6 +1,8 @@
 /** An independent model of the limits on a request, written from `docs/reference/limits.md`. */
+import type { JobOperation } from "../../../src/model/queue/operations";
 import type { RequestLimits } from "../../../src/model/request-limits";
 import type { KeySpan, Operation, Txn } from "../../../src/model/txn";
+import { isOnJob } from "./job-model";
 import { bytesOf, textOf } from "./txn-model";
 
 /** A key of up to this size does not count toward a write of only that key. */
@@ -30,11 +32,15 @@ export function exceedsEtcdNesting(txn: Txn, operationsMax: number): boolean {
 
 function requestBytesOf(txn: Txn): number {
   const [first, ...others] = [...txn.success, ...txn.failure];
-  const isLonePut = first?.op === "put" && others.length === 0 && txn.compares.length === 0;
-  return (
-    totalBytesOf(txn) - (isLonePut && first.key.length <= SHORT_KEY_BYTES ? first.key.length : 0)
-  );
+  const isLone = first !== undefined && others.length === 0 && txn.compares.length === 0;
+  if (!isLone) return totalBytesOf(txn);
+  const keyBytes = isOnJob(first) ? jobNameBytes(first) : first.op === "put" ? first.key.length : 0;
+  return totalBytesOf(txn) - (keyBytes <= SHORT_KEY_BYTES ? keyBytes : 0);
 }
+
+/** A job is named by its queue, a slash and its ID. */
+const jobNameBytes = (step: JobOperation): number =>
+  `${step.queue}/${step.op === "claimJobs" ? "" : step.id}`.length;
 
 const totalBytesOf = ({ compares, failure, success }: Txn): number =>
   sum(
@@ -43,8 +49,9 @@ const totalBytesOf = ({ compares, failure, success }: Txn): number =>
   ) +
   sum([...success, ...failure], (step) => {
     if (step.op === "txn") return totalBytesOf(step);
-    const valueBytes = step.op === "put" && step.value !== null ? bytesOf(textOf(step.value)) : 0;
-    return spanBytes({ end: null, ...step }) + valueBytes;
+    const value = step.op === "put" || step.op === "addJob" ? step.value : null;
+    const keyBytes = isOnJob(step) ? jobNameBytes(step) : spanBytes({ end: null, ...step });
+    return keyBytes + (value === null ? 0 : bytesOf(textOf(value)));
   });
 
 const spanBytes = ({ end, key }: KeySpan): number => key.length + (end?.length ?? 0);

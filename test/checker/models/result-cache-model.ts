@@ -57,11 +57,14 @@ export class ResultCacheModel {
 export const valueText = (command: WriteCall): string =>
   command.op === "set" ? textOf(command.value) : "";
 
-/** Identifies a request's content, ignoring its idempotency key and the write that it follows. */
+/** Identifies a request's content, without what can differ between two of its attempts. */
 export const requestFingerprint = (command: Command | WriteCall): string =>
   command.op === "set" || command.op === "delete"
     ? JSON.stringify([command.op, command.key, command.condition, valueText(command)])
-    : JSON.stringify({ ...command, idempotencyKey: null, after: undefined }, sorted);
+    : JSON.stringify(
+        { ...command, idempotencyKey: null, after: undefined, jobs: undefined },
+        sorted,
+      );
 
 /** A `JSON.stringify` replacer that sorts object fields. */
 const sorted = (_: string, value: unknown): unknown =>

@@ -6,8 +6,9 @@ import { fromLongForm } from "../../../src/codec/single-key";
 import type { Access, Account } from "../../../src/model/account";
 import type { AccessCommand, Command } from "../../../src/model/command";
 import { type KeySpan, type Operation, spanOfPrefix, type Txn } from "../../../src/model/txn";
-import type { LeaseId } from "../../../src/model/types";
+import type { Key, LeaseId } from "../../../src/model/types";
 import type { WriteCall } from "../../../src/simulation/cluster/write-call";
+import { isOnJob } from "./job-model";
 
 /** The keys that an account may read, or write. */
 interface Keys {
@@ -228,6 +229,12 @@ function operating(operation: Operation, leases: Leases): readonly Demand[] {
     const { lookup, to } = operation;
     const found = lookup === null ? [] : [reading(spanOfPrefix(lookup))];
     return [changing(operation), changing(spanOfPrefix(to)), ...found];
+  }
+  if (isOnJob(operation)) {
+    const queue = spanOfPrefix(`${operation.queue}/` as Key);
+    // An add without an ID reveals nothing.
+    const isBlind = operation.op === "addJob" && !operation.hasOwnId;
+    return [isBlind ? ({ write }) => begin(write, queue) : changing(queue)];
   }
   const put = changing(one(operation.key));
   return operation.op === "put" && operation.lease ? [put, using(operation.lease, leases)] : [put];

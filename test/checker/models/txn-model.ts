@@ -1,5 +1,6 @@
 /** An independent model of transactions. */
 import { MOVE_BYTES_MAX, MOVE_SKIPS_MAX } from "../../../src/model/limits";
+import type { JobContext, JobOperation } from "../../../src/model/queue/operations";
 import type {
   Compare,
   KeySpan,
@@ -10,6 +11,7 @@ import type {
 } from "../../../src/model/txn";
 import { type KeyValue, type LeaseId, NO_LEASE, type Value } from "../../../src/model/types";
 import type { WatchedChange } from "../../../src/model/watch";
+import { hasJobConflict, isOnJob, type JobKeys, JobModel, jobOperationsOf } from "./job-model";
 
 /** A key as of some index; `value` is null where the key was absent. */
 export interface Version {
@@ -78,7 +80,7 @@ interface Store {
   readonly timeMs: number;
 }
 
-type State = Omit<Version, "index">;
+export type State = Omit<Version, "index">;
 interface Write {
   readonly key: string;
   readonly version: State;
@@ -96,7 +98,10 @@ export interface Plan {
   readonly writes: readonly Write[];
   /** The results, formatted by `resultsText`. */
   readonly results: string;
-  /** The new value of each increment, and for each touch 1 if the key existed and otherwise 0. */
+  /**
+   * The new value of each increment, and for each touch 1 if the key existed and otherwise 0. An
+   * operation on jobs returns 0 if it was skipped, and otherwise one more than its changes.
+   */
   readonly returned: readonly number[];
   /** The oldest revision that the operations read by its number; Infinity for none. */
   readonly oldestRead: number;
@@ -107,12 +112,14 @@ export const gone = { value: null, createRevision: 0, modRevision: 0, version: 0
 export const inSpan = (key: string, { end, key: start }: KeySpan): boolean =>
   end === null ? key === start : key >= start && (end === "" || key < end);
 
-export function planOf(txn: Txn, store: Store): Plan {
+export function planOf(txn: Txn & { readonly jobs?: JobContext | undefined }, store: Store): Plan {
   const branch = choose(txn, store);
   const steps = stepsOf(branch);
-  const reason = steps.map((one) => refusalOf(one, store)).find((found) => found !== null) ?? null;
+  const execution = new Execution(store, steps, txn.jobs);
+  const reason =
+    steps.map((one) => refusalOf(one, store)).find((found) => found !== null) ??
+    execution.refusalOfJobs(txn);
   const revisions = steps.flatMap((step) => (step.op === "range" ? step.options.revision : []));
-  const execution = new Execution(store, steps);
   const results = reason === null ? JSON.stringify(execution.run(branch)) : "";
   const oldestRead = Math.min(...revisions.filter((revision) => revision > 0));
   const { returned, writes } = execution;
@@ -206,11 +213,26 @@ class Execution {
   readonly #store: Store;
 
   readonly #steps: readonly Step[];
+  readonly #jobContext: JobContext | undefined;
   #movedBytes = 0;
 
-  constructor(store: Store, steps: readonly Step[]) {
+  constructor(store: Store, steps: readonly Step[], jobContext: JobContext | undefined) {
     this.#store = store;
     this.#steps = steps;
+    this.#jobContext = jobContext;
+  }
+
+  /** The node names a state key for each cancel, reschedule and replacement, in both branches. */
+  refusalOfJobs(txn: Txn): string | null {
+    if (hasJobConflict(this.#steps)) return "jobConflict";
+    const hasMoved = jobOperationsOf(txn)
+      .filter((step) => step.op === "changeJob" || step.op === "addJob")
+      .filter((step) => step.op === "changeJob" || step.replaces)
+      .some((step, at) => {
+        const named = this.#jobContext?.stateKeys[at] ?? null;
+        return this.#steps.includes(step) && this.#queueOf(step).hasMoved(step, named);
+      });
+    return hasMoved ? "jobMoved" : null;
   }
 
   run({ steps }: Branch): unknown[] {
@@ -222,6 +244,12 @@ class Execution {
   #execute(step: Step): unknown {
     const { timeMs } = this.#store;
     if (step.op === "move") return this.#move(step);
+    if (isOnJob(step)) {
+      const { length } = this.writes;
+      const isApplied = this.#queueOf(step).run(step, "value" in step ? textOf(step.value) : "");
+      this.returned.push(isApplied ? 1 + this.writes.length - length : 0);
+      return ["job", isApplied];
+    }
     if (step.op === "touch") {
       const before = this.#present(step.key);
       const exists = before.value !== null;
@@ -268,6 +296,30 @@ class Execution {
     return ["range", items, more, found.length];
   }
 
+  #queueOf({ queue }: JobOperation): JobModel {
+    if (this.#jobContext === undefined) throw new Error("an operation on jobs has no context");
+    const { at, keys, timeMs } = this.#store;
+    const get = (key: string) => (this.#present(key).value === null ? null : this.#present(key));
+    const isWritten = (key: string) => this.writes.some((write) => write.key === key);
+    const jobKeys: JobKeys = {
+      at,
+      get,
+      list: (prefix) =>
+        [...new Set([...keys(), ...this.writes.map(({ key }) => key)])]
+          .filter((key) => key.startsWith(prefix) && get(key) !== null)
+          .sort(),
+      put: (key, value, ttlMs, isNew) => {
+        if (isWritten(key)) return;
+        const endsAtMs = ttlMs ? timeMs + ttlMs : undefined;
+        this.#write(key, isNew ? gone : this.#present(key), { value, lease: NO_LEASE, endsAtMs });
+      },
+      remove: (key) => {
+        if (get(key) !== null && !isWritten(key)) this.writes.push({ key, version: gone });
+      },
+    };
+    return new JobModel(jobKeys, queue, this.#jobContext);
+  }
+
   /** Takes keys that existed before the transaction, and that it does not write otherwise. */
   #move(step: MoveOperation): unknown {
     const { keys, look } = this.#store;
@@ -311,7 +363,7 @@ class Execution {
 
   #isWritten(key: string): boolean {
     const names = (step: Step) => {
-      if (step.op === "range" || step.op === "move") return false;
+      if (step.op === "range" || step.op === "move" || isOnJob(step)) return false;
       return step.op === "delete" ? inSpan(key, step) : step.key === key;
     };
     return this.#steps.some(names) || this.writes.some((write) => write.key === key);
@@ -358,6 +410,8 @@ function comparableResult(result: OperationResult): unknown {
       return ["touch", result.touched];
     case "increment":
       return ["increment", result.value];
+    case "job":
+      return ["job", result.isApplied];
     case "delete":
       return ["delete", result.deleted, result.previous.map(canonicalItem)];
     case "move": {

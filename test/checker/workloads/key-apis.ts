@@ -49,8 +49,10 @@ const onlyOperation = ({ failure, success }: Txn) =>
 /** The other operations have programs of their own, in `ttl-clients.ts` and `movers.ts`. */
 function assertInBothApis(
   step: Operation,
-): asserts step is Exclude<Operation, { op: "touch" | "increment" | "move" }> {
-  if (["touch", "increment", "move"].includes(step.op)) throw new Error(`cannot send a ${step.op}`);
+): asserts step is Extract<Operation, { op: "delete" | "put" | "range" | "txn" }> {
+  if (!["delete", "put", "range", "txn"].includes(step.op)) {
+    throw new Error(`cannot send a ${step.op}`);
+  }
 }
 
 export const keyText = (key: Key): string => textOfKey(key) ?? "";
@@ -78,8 +80,8 @@ export const fitsRest = ({ failure, success }: Txn): boolean =>
   [...success, ...failure].every((step) => {
     if (step.op === "txn") return fitsRest(step);
     if (step.op === "put") return step.value !== null;
-    if (step.op === "touch" || step.op === "increment" || step.op === "move") return true;
     if (step.op === "delete") return isPrefixOrKey(step);
+    if (step.op !== "range") return true;
     const { countOnly, keysOnly, revision } = step.options;
     return isPrefixOrKey(step) && !countOnly && revision === 0 && (step.end !== null || !keysOnly);
   });
@@ -156,6 +158,7 @@ function restCondition({ end, key, operand, relation, target }: Compare): rest.C
 }
 
 function restOperation(step: Operation): rest.Operation {
+  assertInBothApis(step);
   if (step.op === "txn") return restTxn(step);
   const key = keyText(step.key);
   if (step.op === "put") {
@@ -165,7 +168,6 @@ function restOperation(step: Operation): rest.Operation {
       lease: step.lease ? `${step.lease}` : undefined,
     };
   }
-  assertInBothApis(step);
   if (step.op === "delete") return step.end === null ? { delete: key } : { delete_prefix: key };
   if (step.end === null) return { get: key };
   return { list: key, limit: step.options.limit || 1000, keys_only: step.options.keysOnly };

@@ -11,6 +11,7 @@ import type { ClientHost } from "../../../src/simulation/clients/client-network"
 import type { SimulatedNode } from "../../../src/simulation/node/node";
 import { REQUEST_LIMITS, RESPONSES } from "../check-names";
 import type { Answer, Call, PendingOperation } from "../linearizability/history";
+import { isOnJob } from "../models/job-model";
 import { type Excess, exceedsEtcdNesting, excessOf } from "../models/request-size";
 import { inSpan, type Plan, textOf } from "../models/txn-model";
 import type { Run } from "../run";
@@ -233,7 +234,7 @@ export class KeyClients {
     const { history } = this.#run.clients;
     const id = history.operations.length;
     const writes = stepsOf(txn).flatMap((step, branch) => {
-      if (step.op === "range") return [];
+      if (step.op === "range" || isOnJob(step)) return [];
       const value = step.op === "put" && step.value !== null ? textOf(step.value) : null;
       const write: Call =
         value === null
