@@ -223,6 +223,25 @@ const WAYS = {
     etcd: ["/v3lockpb.Lock/Unlock", { key: bytes(HOLDER) }],
     call: { kind: "unlockKey", key: HOLDER },
   },
+  "add a job": {
+    changes: ["+app/q/jobs/b", "+app/q/ready/POSITION/b"],
+    audit: ["txn", "app/q/jobs/b"],
+    rest: ["POST", "/v1/jobs", { queue: "app/q", id: "b", value: "new" }],
+    line: { add: "app/q", jobs: [{ id: "b", value: "new" }] },
+  },
+  "add a job in a transaction": {
+    changes: ["-app/a", "+app/q/jobs/b", "+app/q/ready/POSITION/b"],
+    audit: ["txn", "app/a", "app/q/jobs/b"],
+    ...restTxn({
+      then: [{ delete: "app/a" }, { add_job: { queue: "app/q", id: "b", value: "n".repeat(500) } }],
+    }),
+  },
+  "cancel a job": {
+    changes: ["-app/q/jobs/a", "-app/q/ready/POSITION/a"],
+    audit: ["txn", "app/q/jobs/a"],
+    freesSpace: true,
+    ...restTxn({ then: [{ cancel_job: { queue: "app/q", id: "a" } }] }),
+  },
 };
 const FORMS = {
   REST: "rest",
@@ -256,6 +275,10 @@ async function start(nodes = 1) {
   await call(ann, txn({ success: ["app/a", "app/p/1", "app/p/2"].map((key) => old(key)) }));
   await call(ann, txn({ success: [old("app/leased", LEASE)] }));
   await call(ann, txn({ success: [old(HOLDER, LOCK_LEASE)] }));
+  await api.send("POST", "/v1/jobs", {
+    body: JSON.stringify({ queue: "app/q", id: "a", value: "old" }),
+    headers: { authorization: `Bearer ${ann}` },
+  });
   const { node } = api;
   const before = node.items;
   records.length = 0;
@@ -273,7 +296,7 @@ async function start(nodes = 1) {
     return keys
       .filter((key) => key.startsWith("app/"))
       .filter((key) => before.get(key)?.modRevision !== after.get(key)?.modRevision)
-      .map((key) => `${after.has(key) ? "+" : "-"}${key}`);
+      .map((key) => `${after.has(key) ? "+" : "-"}${key.replace(/\d{24}/, "POSITION")}`);
   };
   return { ...api, ann, asAdmin, changes, counts, eve, frontEnds, records };
 }

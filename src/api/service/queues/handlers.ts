@@ -93,8 +93,9 @@ function throwAsUnknown(error: unknown): never {
   throw error instanceof RequestError ? asUnknown(error) : error;
 }
 
-const isEmpty = (span: KeySpan): Compare => ({
-  ...span,
+const isEmpty = ({ end, key }: KeySpan): Compare => ({
+  key,
+  end,
   target: "count",
   relation: "equal",
   operand: 0,
