@@ -90,7 +90,7 @@ test.each(HOOKS)("each event reaches %s of every module in order, with equal arg
 
 test("the modules that depend on single entries also learn of an installed snapshot", () => {
   expect(seen.onEntryApplied.names.toSorted()).toEqual(
-    [...FIRST.onEntryApplied, "grace"].toSorted(),
+    [...FIRST.onEntryApplied, "grace", "queueNames", "queueWaiters"].toSorted(),
   );
   expect(seen.onInstalled.names).toEqual(expect.arrayContaining(seen.onEntryApplied.names));
 });

@@ -1,4 +1,5 @@
 /** The right that each route needs, and a sample request. */
+import { formatClaim } from "../../../../src/api/rest/queues/tokens";
 import type { testApi } from "../test-api";
 
 export interface RouteSample {
@@ -15,6 +16,14 @@ export interface RouteSample {
   readonly stale?: Pick<RouteSample, "path" | "body">;
 }
 const put = { set: "a/1", value: 1 };
+const queue = "a/queue";
+const worker = "0".repeat(32);
+const claim = formatClaim({
+  queue,
+  claim: { id: "1", worker, token: 1, attempt: 1 },
+  ttlMs: 1_000,
+  retry: { maxAttempts: 1, backoffMs: 0, maxBackoffMs: 0 },
+});
 const rights = { read: [], write: [], cluster: "none" };
 
 /** The last route turns authentication off. */
@@ -96,6 +105,20 @@ export const ROUTES: Readonly<Record<string, RouteSample>> = {
   },
   "GET /v1/elections/:name": { needs: "read", path: "/v1/elections/a%2Fchair" },
   "DELETE /v1/elections/:name": { needs: "read", path: "/v1/elections/a%2Fchair?token=1" },
+  "POST /v1/jobs": { needs: "write", body: { queue, value: 1 } },
+  "POST /v1/jobs/batch": { needs: "change", body: { add: queue, jobs: [{ id: "1", value: 1 }] } },
+  "GET /v1/jobs": { needs: "read", path: `/v1/jobs?queue=${queue}` },
+  "POST /v1/jobs/claim": { needs: "change", body: { queue, ttl: "1h" } },
+  "POST /v1/jobs/complete": { needs: "change", body: { claim } },
+  "POST /v1/jobs/fail": { needs: "change", body: { claim, error: "no" } },
+  "POST /v1/jobs/release": { needs: "change", body: { claim } },
+  "POST /v1/jobs/renew": { needs: "change", body: { claim } },
+  "POST /v1/jobs/work": {
+    needs: "change",
+    body: { work: queue, worker, max: 1, after: 0, known: 0 },
+  },
+  "GET /v1/queues": { needs: "read", path: `/v1/queues?queue=${queue}` },
+  "PUT /v1/queues": { needs: "change", body: { queue, paused: false } },
   "POST /v1/cluster/members": { needs: "operate", body: { id: 9, peer_address: "h:1" } },
   "PUT /v1/cluster/members/:id": {
     needs: "operate",

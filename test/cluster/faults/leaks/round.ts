@@ -33,6 +33,7 @@ export async function runRound(target: Target, round: number, isLeader: boolean)
   await Promise.all([
     useKeys(target, `${name}-keys`),
     useLocks(target, `${name}-locks`),
+    useJobs(target, `${name}-jobs`),
     useAccounts(target, `${name}-account`),
     useClient(target, `${name}-client`),
     monitor(target, name),
@@ -98,6 +99,33 @@ async function useLocks(target: Target, name: string): Promise<void> {
   await call(`DELETE /v1/elections/{${name}}?token=${token}`);
   await call(`DELETE /v1/leases/{${lease}}`);
   await call(`PUT /v1/leases/{${lease}}`, undefined, { status: 404 });
+  drop();
+}
+
+async function useJobs(target: Target, queue: string): Promise<void> {
+  const { call, open } = httpClient(target);
+  const claim = async (query = "") =>
+    (await call(`POST /v1/jobs/claim${query}`, { queue, ttl: "1h" })).job?.claim;
+  const worker = "0123456789abcdef01234567ba15a001";
+  await claim("?wait=10ms");
+  await call("POST /v1/jobs", { queue, id: "a", value: LARGE_VALUE, once: "1h" });
+  const subscriptions = [
+    { worker, queue, max: 1 },
+    { job: "a", queue },
+  ];
+  const drop = await open("POST /v1/streams", { subscriptions });
+  await call(`GET /v1/jobs?queue=${queue}&id=a&wait=10ms`);
+  await call("POST /v1/jobs/work", { work: queue, worker, max: 1, after: 1, known: 0 });
+  await call("POST /v1/jobs/release", { claim: await claim() });
+  await call("POST /v1/jobs/fail", { claim: await claim(), error: "refused", delay: "10ms" });
+  const held = await claim("?wait=1m");
+  await call("POST /v1/jobs/renew", { claim: held });
+  await call("PUT /v1/queues", { queue, paused: true });
+  await call(`GET /v1/queues?prefix=${queue}`);
+  await call("POST /v1/jobs/complete", { claim: held, result: 1, keep: "1h" });
+  await call("POST /v1/jobs/complete", { claim: held }, { status: 409 });
+  await call("POST /v1/jobs/batch", { add: queue, jobs: [{ value: 1 }, { value: 2 }] });
+  await call(`GET /v1/jobs?queue=${queue}&state=ready`);
   drop();
 }
 
