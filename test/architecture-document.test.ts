@@ -6,7 +6,7 @@ import { mutants } from "./checker/mutants";
 const root = `${import.meta.dir}/..`;
 const read = (page: string) => readFileSync(`${root}/docs/internals/${page}`, "utf8");
 
-const PAGES = ["architecture.md", "dependencies.md", "elections.md"];
+const PAGES = ["architecture.md", "dependencies.md", "elections.md", "queues.md"];
 
 test.each(PAGES)("every path in %s exists", (page) => {
   const paths = [...read(page).matchAll(/`((?:src|test)\/[\w/.-]+)`/g)].map(

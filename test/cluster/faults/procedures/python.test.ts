@@ -1,10 +1,12 @@
-/** Runs the Python examples of the manual on real nodes, while a node that they use is killed. */
+/** Runs the manual's examples for other languages on real nodes. Some kill a node that they use. */
 import { expect, test } from "bun:test";
-import { readPage } from "../../../support/markdown";
+import { codeBlockOf, readPage } from "../../../support/markdown";
 import { hasPrograms } from "../../../support/requirements";
 import { type Cluster, withCluster } from "../../harness/cluster";
 
-const EXAMPLES = [...readPage("docs/applications/python.md").matchAll(/```python\n(.*?)```/gs)]
+const QUEUE_PAGE = "docs/applications/queues/other-languages.md";
+const EXAMPLES = ["docs/applications/python.md", QUEUE_PAGE]
+  .flatMap((page) => [...readPage(page).matchAll(/```python\n(.*?)```/gs)])
   .map(([, code]) => code)
   .join("\n\n");
 
@@ -23,11 +25,11 @@ async function runPython(cluster: Cluster, script: string): Promise<unknown> {
   return new Response(python.stdout).json();
 }
 
-const pythonTest = (title: string, script: string, expected: unknown) =>
+const pythonTest = (title: string, script: string, expected: unknown, size = 3) =>
   test.skipIf(!hasPrograms({ python3: "python3" }))(
     title,
     () =>
-      withCluster({}, async (cluster) =>
+      withCluster({ size }, async (cluster) =>
         expect(await runPython(cluster, script)).toEqual(expected),
       ),
     120_000,
@@ -93,92 +95,125 @@ print(json.dumps(seen))`,
 );
 
 pythonTest(
-  "two workers run each job once through a failover, and a restart resumes a claimed job",
+  "two workers run each job once through a failover, and take over an expired claim",
   `
 done = []
 add(0)
-call("POST", "/v1/txn", {"then": [{"move": "tasks/ready/", "to": "tasks/active/a/", "limit": 1}]})
-for name in "ab":
-    threading.Thread(target=work, args=(name, done.append), daemon=True).start()
+call("POST", "/v1/jobs/claim", {"queue": "tasks", "ttl": "1s"})
+for _ in range(2):
+    threading.Thread(target=work, args=(done.append,), daemon=True).start()
 for value in range(1, 10):
     if value == 5:
         kill()
     add(value)
-while call("GET", "/v1/kv?prefix=tasks/")["items"]:
+while call("GET", "/v1/kv?prefix=tasks/jobs/")["items"]:
     time.sleep(0.05)
 print(json.dumps(sorted(done)))`,
   [0, 1, 2, 3, 4, 5, 6, 7, 8, 9],
 );
 
 pythonTest(
-  "a job wakes one of twenty idle workers",
+  "a worker continues after a job that raises, and after one that is canceled while it runs",
   `
-done, wakeups, plain_watch = threading.Semaphore(0), [], watch
-def watch(prefix, after):
-    for change in plain_watch(prefix, after):
-        wakeups.append(change)
-        yield change
-for name in range(20):
-    args = (name, lambda _: done.release(), claim_in_turn)
-    threading.Thread(target=work, args=args, daemon=True).start()
-for value in range(10):
-    while len(call("GET", "/v1/kv?prefix=tasks/idle/")["items"]) < 20:
-        time.sleep(0.05)
-    add(value)
-    done.acquire()
-print(json.dumps(len(wakeups) <= 10))`,
-  true,
+done = threading.Event()
+def handle(value):
+    if value == "bad":
+        raise ValueError("cannot decode \\udc80")
+    if value == "canceled":
+        call("POST", "/v1/txn", {"then": [{"cancel_job": {"queue": "tasks", "id": ids[1]}}]})
+    else:
+        done.set()
+ids = [add(value) for value in ("bad", "canceled", "good")]
+threading.Thread(target=work, args=(handle,), daemon=True).start()
+done.wait()
+print(json.dumps(call("GET", f"/v1/jobs?queue=tasks&id={ids[0]}")["items"][0]["error"]))`,
+  "ValueError('cannot decode \\udc80')",
+  1,
 );
 
 pythonTest(
-  "an idle worker survives the loss of its lease, and takes over from a dead one",
+  "a producer gets the result of a second attempt, the error of a dead letter, and a cancel",
   `
-done = []
-dead = call("POST", "/v1/locks/tasks%2Fidle", {"ttl": "5m"})
-def next_waiter():
-    while not (waiting := call("GET", "/v1/locks/tasks%2Fidle")["waiting"]):
-        time.sleep(0.05)
-    return waiting[0]
-threading.Thread(target=work, args=("a", done.append, claim_in_turn), daemon=True).start()
-call("DELETE", "/v1/leases/" + next_waiter()["lease"])
-add("first")
-next_waiter()
-add("second")
-call("DELETE", "/v1/leases/" + dead["lease"])
-while len(done) < 2:
-    time.sleep(0.05)
-print(json.dumps(done))`,
-  ["first", "second"],
+def outcome(end):
+    def finish():
+        end(call("POST", "/v1/jobs/claim?wait=30s", {"queue": "pages", "ttl": "5m"}, timeout=35)["job"])
+    threading.Thread(target=finish).start()
+    try:
+        read_page("a")
+    except (RuntimeError, LookupError) as error:
+        return repr(error)
+dead = outcome(lambda job: call("POST", "/v1/jobs/fail", {"claim": job["claim"], "error": "gone", "dead": True}))
+canceled = outcome(lambda job: call("POST", "/v1/txn", {"then": [{"cancel_job": {"queue": "pages", "id": job["id"]}}]}))
+attempts = []
+def process(url):
+    attempts.append(url)
+    return {"length": len(url) // (len(attempts) - 1)}
+threading.Thread(target=work_pages, args=(process,), daemon=True).start()
+print(json.dumps([read_page("four"), attempts, dead, canceled]))`,
+  [
+    { length: 4 },
+    ["four", "four"],
+    "RuntimeError('gone')",
+    "LookupError('the job was canceled, or is no longer kept')",
+  ],
+  1,
 );
 
 pythonTest(
-  "an idle worker revokes its lease on SIGTERM",
+  "a long job renews its claim, is released at a shutdown, and stops after a cancel",
   `
-def terminate():
-    while not call("GET", "/v1/kv?prefix=tasks/idle/")["items"]:
-        time.sleep(0.05)
-    os.kill(os.getpid(), signal.SIGTERM)
-threading.Thread(target=terminate).start()
-with suppress(SystemExit):
-    work("a", print, claim_in_turn)
-print(json.dumps(call("GET", "/v1/leases")["items"]))`,
-  [],
+def claim():
+    return call("POST", "/v1/jobs/claim", {"queue": "tasks", "ttl": "5m"})["job"]
+def claim_version():
+    return call("GET", "/v1/kv?prefix=tasks/workers/")["items"][0]["version"]
+stopping, seen = threading.Event(), []
+add("long")
+seen.append(run_steps(claim(), [stopping.set, lambda: seen.append("too late")], stopping))
+stopping.clear()
+job = claim()
+seen.append(job["attempt"])
+seen.append(run_steps(job, [lambda: seen.append(claim_version())] * 2, stopping))
+cancel = {"then": [{"cancel_job": {"queue": "tasks", "id": add("canceled")}}]}
+try:
+    run_steps(claim(), [lambda: call("POST", "/v1/txn", cancel), lambda: seen.append("too late")], stopping)
+except ClaimLost:
+    seen.append("lost")
+print(json.dumps(seen))`,
+  [{ state: "ready" }, 1, 1, 2, { state: "completed" }, "lost"],
+  1,
 );
 
 pythonTest(
-  "an idle worker whose lock request fails watches without the lock",
+  "the last page of a document adds its merge, and a second completion writes nothing",
   `
-done, failed, plain_call = [], threading.Event(), call
-def call(method, path, *args, **options):
-    if not path.startswith("/v1/locks/"):
-        return plain_call(method, path, *args, **options)
-    failed.set()
-    raise OutcomeUnknown("key")
-threading.Thread(target=work, args=("a", done.append, claim_in_turn), daemon=True).start()
-failed.wait()
-add("job")
-while not done:
-    time.sleep(0.05)
-print(json.dumps(done))`,
-  ["job"],
+merges = []
+for page in (2, 0, 1):
+    add({"document": "d", "page": page, "pages": 3})
+    job = call("POST", "/v1/jobs/claim", {"queue": "tasks", "ttl": "5m"})["job"]
+    complete_page(job, "first")
+    with suppress(ClaimLost):
+        complete_page(job, "second")
+    merges.append([one["value"] for one in call("GET", "/v1/jobs?queue=merges")["items"]])
+print(json.dumps([merges, [item["value"] for item in call("GET", "/v1/kv?prefix=texts/")["items"]]]))`,
+  [
+    [[], [], ["d"]],
+    ["first", "first", "first"],
+  ],
+  1,
+);
+
+test.skipIf(!hasPrograms({ curl: "curl" }))(
+  "the curl commands for a job print what the manual shows",
+  () =>
+    withCluster({ size: 1 }, async (cluster) => {
+      const { apiPort } = await cluster.leader();
+      const script = codeBlockOf(QUEUE_PAGE, "sh").replace(":8081", `:${apiPort}`);
+      const shell = Bun.spawn(["sh", "-c", script], { env: { ...process.env, no_proxy: "*" } });
+      const normalize = (text: string) =>
+        text.replaceAll("\n", "").replace(/(_at_ms|revision)":\d+/g, '$1":0');
+      expect(normalize(await new Response(shell.stdout).text())).toBe(
+        normalize(codeBlockOf(QUEUE_PAGE, "text")),
+      );
+    }),
+  120_000,
 );
