@@ -23,9 +23,7 @@ describe("the announcement", () => {
     const { send } = testApi({ requestLimits: { txnOperationsMax: 7, requestBytesMax: 4096 } });
     for (const path of ["/v1/kv/absent", "/livez", "/unknown"]) {
       const announced = (await send("GET", path)).headers.get("x-balsa-supports");
-      expect(announced).toBe(
-        `level=${LEVEL_MAX}, max-txn-ops=7, max-request-bytes=4096, batch-omit=1`,
-      );
+      expect(announced).toBe(`level=${LEVEL_MAX}, max-txn-ops=7, max-request-bytes=4096`);
     }
   });
 
