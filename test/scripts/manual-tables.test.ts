@@ -46,7 +46,9 @@ describe("the generator", () => {
   });
 
   test("lists every metric that the source code names", () => {
-    const listed = `${tables.get("metrics")}${tables.get("etcd-metrics")}`;
+    // The gauges of `balsa queue list` are not served by a node, so their guide lists them.
+    const ofQueues = readPages().get("docs/applications/queues/operating.md");
+    const listed = `${tables.get("metrics")}${tables.get("etcd-metrics")}${ofQueues}`;
     const names = [...new Bun.Glob("src/{actors,api,program}/**/*.ts").scanSync(root)]
       .map(readSource)
       .filter((text) => text.includes("base/metric"))
