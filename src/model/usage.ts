@@ -5,7 +5,7 @@ import type { KeyRange } from "./rights";
 import type { BudgetName } from "./shares";
 import type { Key, NodeId, Revision } from "./types";
 
-/** The keys of the completed jobs that a queue keeps contain this. See `client/queue/store.ts`. */
+/** The keys of the completed jobs that a queue keeps contain this. See `queue/keys.ts`. */
 export const KEPT_JOBS_FOLDER = "/delayed/~done/";
 
 export interface UsageQuery {
