@@ -20,11 +20,11 @@ const CALLS = {
   "queue.work": (client, options) => client.queue("mail").work(() => {}, options),
 };
 
-describe.each(Object.entries(CALLS))("an aborted %s", (name, call) => {
+describe.each(Object.entries(CALLS))("an aborted %s", (_, call) => {
   test("throws at once, and sends no further request to a frozen node", async () => {
     const { client, network } = world();
     const stop = new AbortController();
-    network.script(A, ...(name === "queue.work" ? ["up"] : []), "frozen");
+    network.script(A, "frozen");
     network.passes(100).then(() => stop.abort());
     const aborted = network.settle(call(client, { signal: stop.signal }));
     await expect(aborted).rejects.toMatchObject({ code: "aborted" });
