@@ -1,8 +1,8 @@
 /**
  * Finds the jobs of queues among the keys that `import` and `rollback` write, and restores them.
  *
- * A job consists of a value and a state key (`model/queue/keys.ts`). A worker drops a state that has no
- * value, and runs a job twice if it has two states. So both commands write the keys of a job in one
+ * A job consists of a value and a state key (`model/queue/keys.ts`). A state without a value is
+ * dropped, and a job with two states runs twice. So both commands write the keys of a job in one
  * transaction, and only if the job has not changed since they read it.
  *
  *     other keys      import                              rollback

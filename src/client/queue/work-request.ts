@@ -18,7 +18,8 @@ export async function sendWork(
   options: CallOptions,
   onUnknownOutcome: () => void,
 ): Promise<WorkAnswer> {
-  const line = `${JSON.stringify({ work: name, ...fields }).slice(1, -1)},"end":[${endings.join()}]`;
+  const members = JSON.stringify({ work: name, ...fields }).slice(1, -1);
+  const line = `${members},"end":[${endings.join()}]`;
   const fitsBatch = line.length <= BATCHED_LENGTH_MAX || utf8Length(line) <= BATCHED_BYTES_MAX;
   const headers = { "content-type": "application/json" };
   const call: Call<WorkAnswer> = {

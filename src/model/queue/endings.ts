@@ -7,7 +7,14 @@ import { toBase64, utf8Length } from "../../base/bytes";
 import { httpValueBytesMax, type RequestLimits } from "../request-limits";
 import { valueBytes } from "../txn-summary";
 import type { Key, Value } from "../types";
-import { ERROR_LENGTH_MAX, type JobError, shortenError, shortenText } from "./failures";
+import {
+  DEATH_MESSAGE,
+  ERROR_LENGTH_MAX,
+  type JobError,
+  MAX_ATTEMPTS_DEFAULT,
+  shortenError,
+  shortenText,
+} from "./failures";
 import type { EndJob } from "./operations";
 import type { Attempt, Claim, Ended, Ending, RetryPolicy } from "./requests";
 
@@ -17,8 +24,6 @@ const NOTE_LENGTH_MAX = 200;
 const LEAN_ERROR_LENGTH_MAX = 20;
 /** The space for the attempts and the time, which the state machine adds to a record. */
 const RECORD_HEAD_BYTES = 96;
-
-export const DEATH_MESSAGE = "the worker died or lost its lease while running the job";
 
 const DEATH: Ending = {
   outcome: "failed",
@@ -31,7 +36,7 @@ const DEATH: Ending = {
 export function retryPolicy(
   given: { [Name in keyof RetryPolicy]?: number | undefined },
 ): RetryPolicy {
-  const { backoffMs = 1_000, maxAttempts = 5, maxBackoffMs } = given;
+  const { backoffMs = 1_000, maxAttempts = MAX_ATTEMPTS_DEFAULT, maxBackoffMs } = given;
   return { maxAttempts, backoffMs, maxBackoffMs: maxBackoffMs ?? Math.max(backoffMs, 3_600_000) };
 }
 

@@ -25,6 +25,9 @@ export interface Failure extends JobError {
   readonly failedAtMs: number;
 }
 
+export const MAX_ATTEMPTS_DEFAULT = 5;
+export const DEATH_MESSAGE = "the worker died or lost its lease while running the job";
+
 /** The longest message. The other texts are bounded in proportion. */
 export const ERROR_LENGTH_MAX = 1_000;
 export const CAUSES_MAX = 5;

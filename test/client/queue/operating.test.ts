@@ -11,7 +11,7 @@ const ids = (items: readonly { id: string }[]) => items.map(({ id }) => id);
 const fail = () => Promise.reject(Error("down"));
 const HOUR = 3_600_000;
 
-test("an ordinary job has the keys and the values of earlier releases, and takes three requests", () => {
+test("an ordinary job needs no side keys, and takes three requests", () => {
   using stage = startStage();
   const { client, cluster, requests, settle, spawn } = stage;
   const { queue } = spawn();
