@@ -5,23 +5,26 @@
  * dropped, and a job with two states runs twice. So both commands write the keys of a job in one
  * transaction, and only if the job has not changed since they read it.
  *
- *     other keys      import                              rollback
- *     kept result     written unless the cluster has one  restored like any key
- *     pause           written before the jobs             left alone
- *     note, marker    skipped                             left alone
+ *     other keys        import                              rollback
+ *     kept result       written unless the cluster has one  restored like any key
+ *     marker of `once`  written unless the cluster has one  the same, but deleted only with its job
+ *     pause             written before the jobs             left alone
+ *     note, worker      skipped                             left alone
  */
 
 import { TXN_OPERATIONS_MAX } from "../../model/limits";
 import { parseFailure } from "../../model/queue/failures";
 import {
   FOLDER,
+  isKeyOfWorker,
+  pausedKey,
   queueKey,
   STATE_FOLDERS,
   type StateFolder,
+  sideFolder,
   splitState,
 } from "../../model/queue/keys";
 import { firstReadyPosition, isPriority, readyPosition, timeOf } from "../../model/queue/positions";
-import { KEPT_JOBS_FOLDER } from "../../model/usage";
 import type { Operation, Txn } from "../keys/txn";
 
 /** A job takes up to four operations: a nested transaction, its value, and two state keys. */
@@ -41,15 +44,19 @@ interface StateKey {
 /** Whether `key` can belong to a queue of any name. */
 export const mayBeInQueue = (key: string): boolean => key.search(FOLDER) > 0;
 
-export const isPausedKey = (key: string): boolean => key.endsWith("/workers/~/paused");
+export const isPausedKey = (key: string): boolean => key.endsWith(pausedKey(""));
 
-export const isResultKey = (key: string): boolean => key.includes(KEPT_JOBS_FOLDER);
+export const isResultKey = (key: string): boolean => key.includes(sideFolder("done"));
+
+export const isOnceKey = (key: string): boolean => key.includes(sideFolder("once"));
 
 /**
- * Only a note that is newer than its job counts, so a restored one would be ignored or wrong. The
- * marker of a shared add belongs to this cluster's past, like an idempotency key.
+ * Only a note that is newer than its job counts, so a restored one would be ignored or wrong. A
+ * worker's key belongs to a running process, even if it has a TTL instead of a lease. `~added` marks
+ * a write of 0.14.0 in this cluster's past, like an idempotency key.
  */
-export const isTransientKey = (key: string): boolean => /\/delayed\/~(note|added)\//.test(key);
+export const isTransientKey = (key: string): boolean =>
+  key.includes(sideFolder("note")) || isKeyOfWorker(key) || key.includes("/delayed/~added/");
 
 /**
  * Parses a state key of a queue whose name is unknown. There can be several results, because names

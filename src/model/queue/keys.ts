@@ -50,12 +50,14 @@ export const queueKey = <Text extends string>(queue: Text, folder: Folder, rest 
 export const waitingPrefix = <Text extends string>(queue: Text, folder: WaitingFolder): Text =>
   queueKey(queue, folder, "0");
 
+type SideKind = "done" | "imported" | "note" | "once" | "run" | "worker";
+
 /** Side keys lie in `delayed`, after all positions, so that a queue has only six folders. */
-export const sideKey = <Text extends string>(
-  queue: Text,
-  kind: "done" | "note" | "once" | "run" | "worker",
-  rest: string,
-): Text => queueKey(queue, "delayed", `~${kind}/${rest}`);
+export const sideKey = <Text extends string>(queue: Text, kind: SideKind, rest: string): Text =>
+  queueKey(queue, "delayed", `~${kind}/${rest}`);
+
+/** Returns the text that the side keys of one kind contain, in a queue of any name. */
+export const sideFolder = (kind: SideKind): string => sideKey<string>("", kind, "");
 
 export const pausedKey = <Text extends string>(queue: Text): Text =>
   queueKey(queue, "workers", "~/paused");
@@ -78,6 +80,11 @@ const WORKER_MARK = "ba15a001";
 
 /** Turns at least 24 random hex digits into an ID of the usual 32. */
 export const workerIdOf = (randomHex: string): string => randomHex.slice(-24) + WORKER_MARK;
+
+const WORKER_KEY = new RegExp(`./workers/[0-9a-f]{24}${WORKER_MARK}$`, "s");
+
+/** Whether `key` is that of a worker with an ID from `workerIdOf`, in a queue of any name. */
+export const isKeyOfWorker = (key: string): boolean => WORKER_KEY.test(key);
 
 export const isWorkerId = (text: string): boolean => !WORD.test(text) && !text.includes("/");
 

@@ -1,7 +1,7 @@
 /**
  * Finds the priorities of active jobs, for `export` and `rollback`.
  *
- * A claim stores its priority, unless a `move` of delayed jobs or an earlier release has made it.
+ * A claim stores its priority, unless a worker of 0.14.0 has taken a delayed job with a `move`.
  * But one revision before the claim, the job was among the first of its folder, and its position
  * there has the priority.
  */

@@ -9,12 +9,12 @@
 import { createHash } from "node:crypto";
 import { messageOf } from "../../../base/thrown";
 import { TXN_OPERATIONS_MAX } from "../../../model/limits";
+import { sideFolder } from "../../../model/queue/keys";
 import { inTransactions } from "../batches";
 import type { Context } from "../context";
 import type { ImportJob } from "./check";
 
-/** Clients read only the keys in `delayed` that start with a digit. */
-const FOLDER = "/delayed/~imported/";
+const FOLDER = sideFolder("imported");
 /** In base64, which makes 96 bits. */
 const DIGEST_LENGTH = 16;
 

@@ -8,6 +8,7 @@ import {
   type RestoredState,
   restoreStates,
 } from "../../../client/queue/restore";
+import { sideKey } from "../../../model/queue/keys";
 import { createCollector } from "../../../platform/memory";
 import { collectingGarbage, JOB_GARBAGE_BYTES } from "../batches";
 import {
@@ -137,10 +138,20 @@ export class JobPlanner {
       if (released) wanted.set(released.key, { value: released.value, expiresAtMs: null });
       return { valueKey, wanted, leftovers: state.leftovers.map(({ key }) => key) };
     };
-    for (const valueKey of fromStates.keys()) if (!oldStates.has(valueKey)) yield toJob(valueKey);
+    for (const { id, queue, valueKey } of fromStates.values()) {
+      if (!oldStates.has(valueKey)) yield this.#withMarker(toJob(valueKey), queue, id);
+    }
     for (const old of restoreStates(oldStates, nowMs, prioritized)) {
       yield toJob(old.state.valueKey, old);
     }
+  }
+
+  /** If a job is not deleted, for example because it has run, its ID must stay refused. */
+  #withMarker(job: Job, queue: string, id: string): Job {
+    const key = sideKey(queue, "once", id);
+    const { existsAtFrom, isWrittenSince, old } = this.#get(key);
+    const isDeleted = old === null && existsAtFrom && !isWrittenSince;
+    return isDeleted ? { ...job, wanted: new Map(job.wanted).set(key, null) } : job;
   }
 
   /**
