@@ -5,9 +5,6 @@ import type { KeyRange } from "./rights";
 import type { BudgetName } from "./shares";
 import type { Key, NodeId, Revision } from "./types";
 
-/** The keys of the completed jobs that a queue keeps contain this. See `queue/keys.ts`. */
-export const KEPT_JOBS_FOLDER = "/delayed/~done/";
-
 export interface UsageQuery {
   /** Only keys with this prefix are measured. */
   readonly prefix: Key;
@@ -51,7 +48,7 @@ export interface StateUsage {
   readonly total: KeyUsage & OwnedUsage;
   /** All keys that the query selects. */
   readonly selected: KeyUsage;
-  /** The selected keys that are completed jobs, with their results. */
+  /** The selected keys that queues keep after a job: its result, or its marker of `once`. */
   readonly keptJobs: KeyUsage;
   /** Largest first. */
   readonly prefixes: readonly PrefixUsage[];

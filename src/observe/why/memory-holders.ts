@@ -25,7 +25,7 @@ export function describeMemoryHolders(usage: UsageReport): string {
     .sort((one, other) => other.bytes - one.bytes)
     .map(({ bytes, holder, what }) => `${what} hold ${formatBytes(bytes)}${holder}`);
   const keptBytes = usage.keptJobs.keyBytes;
-  const cause = "are kept results of completed jobs, so lower the workers' keepMs";
+  const cause = "are kept results of jobs and markers of once, so lower keepMs or onceMs";
   const kept = keptBytes >= bytesMin ? `; ${formatBytes(keptBytes)} ${cause}` : "";
   return `${phrases.join(", ")}${kept}; balsa usage shows more`;
 }

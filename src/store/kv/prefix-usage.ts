@@ -13,16 +13,11 @@
  */
 import type { Sliced } from "../../base/sliced";
 import { USAGE_DEPTH_MAX, USAGE_PREFIX_BYTES_MAX } from "../../model/limits";
+import { sideFolder } from "../../model/queue/keys";
 import type { KeyRange } from "../../model/rights";
 import { spanOfPrefix } from "../../model/txn";
 import type { Key } from "../../model/types";
-import {
-  KEPT_JOBS_FOLDER,
-  type KeyUsage,
-  type PrefixQuery,
-  type PrefixUsage,
-  type StateUsage,
-} from "../../model/usage";
+import type { KeyUsage, PrefixQuery, PrefixUsage, StateUsage } from "../../model/usage";
 import { NO_DEADLINE } from "./item-bytes";
 import { NO_SLOT } from "./item-memory";
 import type { KeyId } from "./key-index";
@@ -36,6 +31,8 @@ const isSeparator = (code: number): boolean => code === 0x2f || code === 0x3a;
 
 /** How many old versions of a key are read in the time that it takes to visit one key. */
 const VERSIONS_PER_UNIT = 4;
+
+const [RESULTS, ONCE_MARKERS] = [sideFolder("done"), sideFolder("once")];
 
 interface Tally {
   keys: number;
@@ -93,7 +90,7 @@ export function* measurePrefixes(
       if (count % VERSIONS_PER_UNIT === 0 && isPinned) yield 1;
     }
     if (sizeOf(tally) > 0) ranking.add(key, tally);
-    if (key.includes(KEPT_JOBS_FOLDER)) addTo(keptJobs, tally);
+    if (key.includes(RESULTS) || key.includes(ONCE_MARKERS)) addTo(keptJobs, tally);
     yield 1 + (key.length >> 10);
   }
 

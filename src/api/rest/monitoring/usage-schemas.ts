@@ -93,7 +93,7 @@ export const UsageAnswer = named(
     selected: responseObject(keyUsage, "The keys with the prefix that the caller may read."),
     kept_jobs: responseObject(
       keyUsage,
-      "Those of them that are completed jobs, which queues keep for `keepMs`.",
+      "Those of them that queues keep of jobs: results for `keepMs`, and markers of `once`.",
     ),
     prefixes: Type.Array(PrefixUsage, {
       description: "The largest first. A prefix includes the longer ones within it.",

@@ -12,7 +12,7 @@ import {
   type UsageAnswer,
 } from "../../../client/index";
 import { USAGE_ITEMS_DEFAULT, USAGE_ITEMS_MAX } from "../../../model/limits";
-import { KEPT_JOBS_FOLDER } from "../../../model/usage";
+import { sideFolder } from "../../../model/queue/keys";
 import { readPositive } from "../arguments";
 import { type Context, printResult, type Run } from "../context";
 import { withExamples } from "../examples";
@@ -105,9 +105,12 @@ function describeQuota({ quota, total }: UsageAnswer): string {
 function describeKeptJobs({ kept_jobs: kept }: UsageAnswer): string[] {
   if (kept.keys === 0) return [];
   const size = `${formatBytes(kept.key_bytes)} in ${formatKeyCount(kept.keys)}`;
-  const command = `balsa delete --prefix 'QUEUE${KEPT_JOBS_FOLDER}'`;
-  const advice = `To free them, lower the workers' keepMs, or run ${command}`;
-  return [`Kept results of completed jobs use ${size}.\n${advice}\n`];
+  const command = (folder: string) => `balsa delete --prefix 'QUEUE${folder}'`;
+  return [
+    `Kept results of completed jobs and markers of once use ${size}.\n` +
+      `To free results, lower the workers' keepMs, or run ${command(sideFolder("done"))}\n` +
+      `To free markers, lower the producers' onceMs, or run ${command(sideFolder("once"))}\n`,
+  ];
 }
 
 type TotalRow = readonly [what: string, count: string, bytes: number];

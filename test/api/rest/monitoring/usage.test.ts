@@ -196,15 +196,15 @@ describe("what holds a nearly full quota", () => {
     expect((await get("/v1/why", admin)).summary).toMatch(/is exhausted.*under "orders\/old\/"/);
   });
 
-  test("`why` names kept results, even if they are spread over many queues", async () => {
+  test.each(["done", "once"])("`why` names the keys ~%s, even of many queues", async (kind) => {
     const api = await tenants(options);
     for (let at = 0; at < 20; at++) {
-      const key = encodeURIComponent(`orders/${at}/delayed/~done/a`);
+      const key = encodeURIComponent(`orders/${at}/delayed/~${kind}/a`);
       await api.send("PUT", `/v1/kv/${key}`, { ...api.shop, body: text(2) });
     }
     showQuota(api);
     const summaryFor = async (as) => (await api.get("/v1/why", as)).summary;
-    expect(await summaryFor(api.admin)).toMatch(/; [\d.]+ KiB are kept results.*keepMs/);
+    expect(await summaryFor(api.admin)).toMatch(/; [\d.]+ KiB are kept results.*keepMs or onceMs/);
     expect(await summaryFor(api.mail)).not.toContain("kept");
   });
 
