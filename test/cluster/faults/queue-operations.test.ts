@@ -115,10 +115,6 @@ async function shareWithRelease(cluster: Cluster): Promise<void> {
 test("a pause, priorities and a result survive a killed worker and a killed leader", () =>
   withCluster({}, surviveKills));
 
-test.skipIf(!version)(`they also do so on nodes of ${PREVIOUS_RELEASE}`, () =>
-  withCluster({ version }, surviveKills),
-);
-
 test.skipIf(!version)(`a worker of ${PREVIOUS_RELEASE} loses no job, and starts none early`, () =>
   withCluster({}, shareWithRelease),
 );

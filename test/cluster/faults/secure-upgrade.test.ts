@@ -16,7 +16,7 @@ import { checkOutVersion, hasVersion, KEEP_LEVEL } from "../harness/earlier-vers
 import { freePort } from "../harness/ports";
 import { createSecureCluster } from "../harness/secure-cluster";
 import { grpcClient, httpClient } from "./leaks/connections";
-import { Application, HOUR_MS } from "./procedures/application";
+import { Application, HOUR_MS, withQueuesOf } from "./procedures/application";
 
 const RETRYING = { retriesErrors: true, intervalMs: 100 };
 const TTL_SECONDS = 20;
@@ -275,9 +275,9 @@ test.skipIf(!hasVersion(PREVIOUS_RELEASE))("writes, locks, watches and jobs last
   const { administrator } = await clientOf(anonymous).accounts.enable();
   const targets = anonymous.map((target) => ({ ...target, token: administrator.token }));
 
-  const client = clientOf(targets);
   const releasedModule = await import(join(released, "src/client/index.ts"));
   const releasedClient = clientOf(targets, releasedModule.createClient);
+  const client = withQueuesOf(releasedClient, clientOf(targets));
   await using application = await Application.start(client);
   await using releasedApplication = await Application.start(releasedClient, "released/");
   const watches = [watchOverHttp(client), watchOverHttp(releasedClient), watchOverGrpc(targets)];

@@ -205,6 +205,10 @@ class Total implements Part {
   }
 }
 
+/** Queues need the new level, so until it rises, `client` uses those of the previous release. */
+export const withQueuesOf = (released: Client, client: Client): Client =>
+  Object.assign(client, { queue: released.queue.bind(released) });
+
 export class Application implements AsyncDisposable {
   readonly jobs: Jobs;
   readonly #parts: [name: string, part: Part][];

@@ -3,8 +3,9 @@ import { describe } from "bun:test";
 import { rmSync, writeFileSync } from "node:fs";
 import { PREVIOUS_RELEASE } from "../../../released/releases";
 import { readPage } from "../../../support/markdown";
+import { EVENT_MS_MAX } from "../../../support/timeouts";
 import { checkOutVersion, hasVersion, KEEP_LEVEL } from "../../harness/earlier-version";
-import { Application } from "./application";
+import { Application, withQueuesOf } from "./application";
 import { createHosts } from "./hosts";
 import {
   apiOf,
@@ -23,7 +24,7 @@ const MANUAL = KEEP_LEVEL.join(" ");
 function checkOut() {
   const folder = checkOutVersion(PREVIOUS_RELEASE);
   const remove = () => rmSync(folder, { recursive: true });
-  return { program: `${folder}/src/balsa.sh`, [Symbol.dispose]: remove };
+  return { folder, program: `${folder}/src/balsa.sh`, [Symbol.dispose]: remove };
 }
 
 /** The command of the node `name` with a `balsa` program. */
@@ -33,10 +34,16 @@ const serve = (name: string, program: string) =>
 /** Starts the node `name` with a `balsa` program. */
 type Start = (name: string, program: string) => void;
 
-async function found(operator: Operator, start: Start, program: string): Promise<Application> {
-  for (const name of "abc") start(name, program);
+async function found(
+  operator: Operator,
+  start: Start,
+  released: ReturnType<typeof checkOut>,
+): Promise<Application> {
+  for (const name of "abc") start(name, released.program);
   await operator.settled(apiOf("a"), "abc");
-  return Application.start(operator.client(...ENDPOINTS));
+  const { createClient } = await import(`${released.folder}/src/client/index.ts`);
+  const options = { timeoutMs: EVENT_MS_MAX, ...operator.clientOptions, endpoints: ENDPOINTS };
+  return Application.start(withQueuesOf(createClient(options), operator.client(...ENDPOINTS)));
 }
 
 async function rollThereAndBack(operator, application, start: Start, released: string) {
@@ -57,7 +64,7 @@ describe.skipIf(!hasVersion(PREVIOUS_RELEASE))("from the last release and back",
     await secure(operator);
     const start: Start = (name, program) =>
       operator.start(name, `${serve(name, program)} --certs certs/nodes/${name}`);
-    await using application = await found(operator, start, released.program);
+    await using application = await found(operator, start, released);
     await rollThereAndBack(operator, application, start, released.program);
   });
 
@@ -65,7 +72,7 @@ describe.skipIf(!hasVersion(PREVIOUS_RELEASE))("from the last release and back",
     using released = checkOut();
     const start: Start = (name, program) =>
       operator.start(name, `${serve(name, program)} ${INSECURE}`);
-    await using application = await found(operator, start, released.program);
+    await using application = await found(operator, start, released);
     await rollThereAndBack(operator, application, start, released.program);
   });
 
@@ -85,7 +92,7 @@ describe.skipIf(!hasVersion(PREVIOUS_RELEASE))("from the last release and back",
       const command = `${hosts[addressOf(name)]} unshare --mount --uts sh -ec '${container}'`;
       operator.start(name, command, `export ${image} ${variables.join(" ")}`);
     };
-    await using application = await found(operator, start, released.program);
+    await using application = await found(operator, start, released);
     await rollThereAndBack(operator, application, start, released.program);
   });
 });
