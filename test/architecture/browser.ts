@@ -36,7 +36,7 @@ const CLIENT = new Set([
   "src/client/overview/find-queues",
   "src/client/overview/job-rows",
   "src/client/overview/log-entries",
-  "src/client/overview/queue-status",
+  "src/client/overview/job-failures",
 ]);
 
 const NODE_NAMES = new Set(["Bun", "process", "Buffer", "require"]);

@@ -3,10 +3,12 @@
 import { queueKey } from "../../model/queue/keys";
 import type { Client } from "../client";
 import type { KeyValue } from "../model/responses";
-import type { JobPageOptions } from "../queue/options";
-import { type JobStatus, readJobPage } from "../queue/reads";
+import { checkedId, type JobPageOptions } from "../queue/options";
+import { type JobStatus, readJob, readJobPage, toJobStatus } from "../queue/reads";
+import { type JobResult, toJobResult } from "../queue/results";
 
 export type JobRow = Omit<JobStatus, "value">;
+export type CompletedJob = Extract<JobResult, { state: "completed" }>;
 
 /** Returns a page of `queue.page`, without the values. */
 export const readRowPage = (
@@ -24,4 +26,14 @@ export async function readJobValues(
 ): Promise<(KeyValue | null)[]> {
   const items = await client.getMany(jobs.map(({ id }) => queueKey(name, "jobs", id)));
   return items.map((item, at) => (item?.create_revision === jobs[at]?.revision ? item : null));
+}
+
+/** Returns the job with an ID, or else the kept result of a completed one, or null. */
+export async function findJob(
+  client: Client,
+  name: string,
+  id: string,
+): Promise<JobStatus | CompletedJob | null> {
+  const job = await readJob(client.queue(name).ref, { id: checkedId(id) }, {});
+  return job && (job.state === "completed" ? (toJobResult(job) as CompletedJob) : toJobStatus(job));
 }

@@ -124,6 +124,7 @@ export async function readStatus(
 export type QueueRange = {
   readonly prefix: string;
   readonly cursor: string | undefined;
+  readonly limit: number;
   readonly counts_only: true | undefined;
 };
 

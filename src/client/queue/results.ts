@@ -82,7 +82,7 @@ async function followJob(
   }
 }
 
-function toJobResult(job: JobAnswer): JobResult {
+export function toJobResult(job: JobAnswer): JobResult {
   const { attempts, completed_at_ms: completedAtMs, id, state } = job;
   const outcome = { completedAtMs, ...resultOf(job), ...failureOf(job) };
   return withoutUndefined({ id, state, attempts, ...outcome }) as JobResult;

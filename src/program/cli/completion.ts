@@ -51,8 +51,8 @@ async function readNames(
   };
   if (TAKE_KEY.test(command)) return readKeys(typed);
   if (TAKE_QUEUE.test(command)) {
-    const queues = await findQueues(client, { ...options, prefix: typed, countsOnly: true });
-    return queues.map(({ name }) => name);
+    const range = { prefix: typed, limit: NAMES_MAX, countsOnly: true } as const;
+    return (await findQueues(client, { ...options, ...range })).items.map(({ name }) => name);
   }
   const [, action, queue] = TAKE_JOB.exec(command) ?? [];
   if (queue !== undefined) {

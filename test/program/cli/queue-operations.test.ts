@@ -9,13 +9,16 @@ const PRINTABLE = /^[ -~\n]+$/;
 function setUp(name = "mail") {
   const cli = new TestCli();
   const { network } = cli;
+  let keys = 0;
   const surroundings = {
     ...network.surroundings,
+    drawIdempotencyKey: () => `${++keys}`.padStart(32, "0"),
     describeProcess: () => ({ host: "web", pid: 7 }),
   };
   const client = createClient({ endpoints: ["127.0.0.1:8081"], surroundings });
   const queue = client.queue(name);
-  const run = (command: string, ...args: string[]) => cli.run(["queue", command, name, ...args]);
+  const run = (command: string, ...args: string[]) =>
+    cli.run(["queue", command, name, ...args], { wallMs: cli.nodeWallMs });
   const json = (command: string, ...args: string[]) => cli.json(["queue", command, name, ...args]);
   /** Starts a worker, and returns when it has started `count` jobs and their writes are done. */
   async function work(count: number, handler) {
@@ -52,7 +55,7 @@ test("jobs shows each state with its details, and escapes their text", async () 
     return out;
   };
   expect(await table("retrying")).toMatch(
-    /^fails\\u0007 +3 +1 +in \d+min +\S+ ago +HTTP 500\\u001b/m,
+    /^fails\\u0007 +3 +1 +in (\d+min|1h) +\S+ ago +HTTP 500\\u001b/m,
   );
   expect(await table("active")).toMatch(/^hangs +1 +\d\S* +web:7 +\{"rows":"7\\u009b"\} +- +"2"$/m);
   expect(await table("delayed")).toMatch(/^later +0 +0 +in 2h/m);
@@ -128,10 +131,47 @@ test("result prints how a job has ended, and --once respects a kept job", async 
 
 test("pauses and resumes a queue", async () => {
   const { run } = setUp();
-  expect(await run("pause")).toMatchObject({ code: 0, err: expect.stringContaining("no jobs or") });
+  expect(await run("pause")).toMatchObject({ code: 0, err: expect.stringContaining("is empty") });
   expect((await run("show")).out).toMatch(/PAUSED\nmail .* yes\n/);
   expect((await run("resume")).out).toBe("resumed mail\n");
   expect((await run("resume")).out).toBe("mail was not paused\n");
+});
+
+test("refuses to pause a prefix of queues", async () => {
+  const { cli } = setUp();
+  await cli.run(["queue", "add", "shop/mail", "x"]);
+  for (const name of ["shop", "shop/"]) {
+    const { code, err } = await cli.run(["queue", "pause", name]);
+    expect([code, err]).toEqual([2, expect.stringContaining("its name is a prefix")]);
+  }
+});
+
+test("--once-for refuses an ID for that time, whatever the workers keep", async () => {
+  const { cli, json, work } = setUp();
+  const add = async () => (await json("add", "x", "--id", "a", "--once-for", "2h")).out.added;
+  expect(await add()).toBe(true);
+  await work(1, () => {});
+  expect(await add()).toBe(false);
+  const { out } = await cli.json(["list", "mail/delayed/~once/"]);
+  expect(Math.round(out.items[0].expires_in_ms / HOUR_MS)).toBe(2);
+});
+
+test("the log names the operations on jobs", async () => {
+  const { cli, run, work } = setUp();
+  await run("add", "x", "--id", "a", "--delay", "1h");
+  await run("promote", "a");
+  await work(1, () => {});
+  await run("add", "x", "--id", "b", "--delay", "1h");
+  await run("cancel", "b");
+  const { out } = await cli.run(["log", "--prefix", "mail/"]);
+  expect(out.match(/\w+_jobs? .*/g)).toEqual([
+    "add_job mail/jobs/a",
+    "reschedule_job mail/jobs/a",
+    expect.stringMatching(/^claim_jobs prefix mail\/active\/\w+\/; .*wrote mail\/active\/\w+\/a$/),
+    expect.stringMatching(/^end_job mail\/jobs\/a/),
+    "add_job mail/jobs/b",
+    "cancel_job mail/jobs/b",
+  ]);
 });
 
 test("--prometheus gives each queue its own printable label", async () => {
@@ -151,4 +191,10 @@ test("usage names the results that workers keep", async () => {
   expect((await cli.run(["usage"])).out).not.toContain("Kept");
   await work(1, () => "x".repeat(20_000));
   expect((await cli.run(["usage"])).out).toMatch(/Kept results of .* use 19\.\d KiB in 1 key/);
+});
+
+test("usage counts the markers of once", async () => {
+  const { cli, run } = setUp();
+  await run("add", "x", "--id", "a", "--once");
+  expect((await cli.run(["usage"])).out).toMatch(/markers of once use \d+ \w+ in 1 key/);
 });

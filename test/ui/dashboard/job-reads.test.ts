@@ -1,6 +1,7 @@
 /** What the queues view reads and changes, on a simulated node. */
 import { expect, test } from "bun:test";
-import { findJob, readJobRows, readPreviews } from "../../../src/ui/dashboard/live/job-reads";
+import { findJob } from "../../../src/client/overview/job-rows";
+import { readJobRows, readPreviews } from "../../../src/ui/dashboard/live/job-reads";
 import { jobActions } from "../../../src/ui/dashboard/view/queue-actions";
 import { startStage } from "../../client/queue/queue-stage";
 

@@ -1,9 +1,9 @@
 /** Reads jobs for the queues view, at a cost that depends on neither the backlog nor the values. */
 
-import type { Client, JobStatus } from "../../../client/index";
+import type { Client } from "../../../client/index";
 import type { JobRow } from "../../../client/overview/job-rows";
 import { readJobValues, readRowPage } from "../../../client/overview/job-rows";
-import { type CompletedJob, jobIdentity, PREVIEW_LENGTH } from "../view/jobs";
+import { jobIdentity, PREVIEW_LENGTH } from "../view/jobs";
 import type { QueueRoute } from "../view/route";
 import { formatPreview, sizeOf } from "../view/values";
 
@@ -12,7 +12,6 @@ const JOBS_PER_PAGE = 25;
 const EMPTY_PAGES_MAX = 5;
 const PREVIEWED_BYTES_MAX = 256 * 1024;
 const PREVIEWS_AT_ONCE = 4;
-const RESULT_TIMEOUT_MS = 3_000;
 
 export interface JobRows {
   /** The cursor that was read; undefined for the first page. */
@@ -66,18 +65,4 @@ export async function readPreviews(
     }
   }
   return previews;
-}
-
-/** Returns the job with an ID, or else the kept result of a completed one, or null. */
-export async function findJob(
-  client: Client,
-  name: string,
-  id: string,
-): Promise<JobStatus | CompletedJob | null> {
-  const queue = client.queue(name);
-  const job = await queue.get(id);
-  if (job !== null) return job;
-  // This waits only if a job with this ID has been added since the read above.
-  const end = await queue.result(id, { timeoutMs: RESULT_TIMEOUT_MS });
-  return end?.state === "dead" ? queue.get(id) : end;
 }

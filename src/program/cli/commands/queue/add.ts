@@ -10,7 +10,7 @@ import {
 import { RequestError } from "../../../../model/errors";
 import { PRIORITY_MAX } from "../../../../model/queue/positions";
 import { parseStrictJson } from "../../../../model/strict-json";
-import { integerFrom, readWait } from "../../arguments";
+import { integerFrom, readDuration, readWait } from "../../arguments";
 import { type Context, printNote, printResult, type Run } from "../../context";
 import { withExamples } from "../../examples";
 import { UsageError } from "../../exit-codes";
@@ -26,7 +26,8 @@ export function addAdd(queue: CommandUnknownOpts, run: Run): void {
     .argument("<value>", "the value, or - to read it from standard input")
     .addOption(valueKind())
     .option("--id <id>", "add nothing if the queue has a job with this ID (default: random)")
-    .option("--once", "with --id: also add nothing while a completed job with that ID is kept")
+    .option("--once", "with --id: also refuse the ID for 24 hours, or while its result is kept")
+    .option("--once-for <duration>", "with --id: also refuse the ID for this time", readDuration)
     .option("--delay <duration>", "do not start the job before this time has passed", readWait)
     .option(
       "--priority <number>",
@@ -34,11 +35,13 @@ export function addAdd(queue: CommandUnknownOpts, run: Run): void {
       integerFrom(0, PRIORITY_MAX),
     )
     .addOption(idempotencyKey())
-    .action((name, text, { as, delay: delayMs, ...options }) => {
-      if (options.once && options.id === undefined) throw new UsageError("--once needs --id");
+    .action((name, text, { as, delay: delayMs, onceFor: onceMs, ...options }) => {
+      if ((options.once || onceMs !== undefined) && options.id === undefined) {
+        throw new UsageError(`${options.once ? "--once" : "--once-for"} needs --id`);
+      }
       return run(async (context) => {
         const value = await readValueArgument(text, as, context.terminal.readInput);
-        return add(context, name, value, { ...options, delayMs });
+        return add(context, name, value, { ...options, delayMs, onceMs });
       });
     });
   withExamples(command, [
@@ -61,7 +64,9 @@ async function add(context: Context, name: string, value: NewValue, options: Add
     throw new BalsaError(error.code, { ...facts, detail });
   });
   const { id } = result;
-  if (!result.added) printNote(context, `nothing was added: ${name} already has the job ${id}`);
+  const earlier = options.once || options.onceMs ? ", or has had it" : "";
+  if (!result.added)
+    printNote(context, `nothing was added: ${name} already has the job ${id}${earlier}`);
   return printResult(context, result, () => `${escapeControls(id)}\n`);
 }
 

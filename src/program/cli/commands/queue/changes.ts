@@ -1,7 +1,10 @@
 /** `queue cancel`, `promote`, `retry` and `remove`, which change jobs by their IDs. */
 import type { CommandUnknownOpts } from "@commander-js/extra-typings";
 import type { Queue } from "../../../../client/index";
+import { pages } from "../../../../client/keys/pages";
+import { readRowPage } from "../../../../client/overview/job-rows";
 import { checkedId } from "../../../../client/queue/options";
+import { readJob } from "../../../../client/queue/reads";
 import { type Context, printNote, printResult, type Run } from "../../context";
 import { EXIT, UsageError } from "../../exit-codes";
 
@@ -38,7 +41,7 @@ const CHANGES: readonly Change[] = [
     done: "promoted",
     subject: "delayed job",
     async apply(queue, { id }, signal) {
-      const job = await queue.get(id, { signal });
+      const job = await readJob(queue.ref, { id, keys_only: true }, { signal });
       if (job?.state !== "delayed") return false;
       return queue.reschedule(id, { delayMs: 0, ifRevision: job.revision, signal });
     },
@@ -81,6 +84,12 @@ export function addJobChanges(queue: CommandUnknownOpts, run: Run): void {
   }
 }
 
+/** Reads no values. A job that dies again after its retry is not listed twice. */
+async function* listDeadLetters({ client, signal }: Context, name: string): AsyncGenerator<Target> {
+  const read = (cursor?: string) => readRowPage(client, name, { state: "dead", cursor, signal });
+  for await (const letters of pages(read)) yield* letters;
+}
+
 /** Changes the jobs with these IDs, or all dead letters if `ids` is null. */
 async function changeJobs(
   context: Context,
@@ -92,7 +101,7 @@ async function changeJobs(
   const queue = client.queue(name);
   const targets =
     ids === null
-      ? queue.list({ state: "dead", signal })
+      ? listDeadLetters(context, name)
       : Array.from(new Set(ids), (id): Target => ({ id: checkedId(id) }));
   const missing: string[] = [];
   let count = 0;

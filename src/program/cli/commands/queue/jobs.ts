@@ -3,7 +3,8 @@ import { type CommandUnknownOpts, Option } from "@commander-js/extra-typings";
 import { escapeControls, escapeControlsInLines } from "../../../../base/control-characters";
 import { truncate } from "../../../../base/wording";
 import type { JobStatus } from "../../../../client/index";
-import { describeFailure, take } from "../../../../client/overview/queue-status";
+import { takeItems } from "../../../../client/keys/pages";
+import { describeFailure } from "../../../../client/overview/job-failures";
 import { JOB_STATES } from "../../../../model/queue/requests";
 import { readPositive } from "../../arguments";
 import { type Context, printNote, printResult, type Run } from "../../context";
@@ -43,9 +44,10 @@ export function addJobListings(queue: CommandUnknownOpts, run: Run): void {
 async function listJobs(context: Context, name: string, options: Options): Promise<undefined> {
   const { client, signal, wallMs } = context;
   const { limit = LISTED_JOBS_DEFAULT, long, state } = options;
-  const found = await take(client.queue(name).list({ state, signal }), limit + 1);
-  const jobs = found.slice(0, limit);
-  const more = found.length > limit;
+  const queue = client.queue(name);
+  const { items: jobs, more } = await takeItems(limit, (position) =>
+    queue.page({ ...position, state, signal }),
+  );
   await printResult(context, { items: jobs.map(jobToJson), more }, () => {
     if (jobs.length === 0) {
       return `there are no ${state === "dead" ? "dead letters" : `${state} jobs`}\n`;

@@ -1,25 +1,25 @@
 /** `queue list` and `queue show`, which print the counts and the workers of queues. */
-import type { CommandUnknownOpts } from "@commander-js/extra-typings";
+import { type CommandUnknownOpts, Option } from "@commander-js/extra-typings";
 import type { QueueStatus, WorkerStatus } from "../../../../client/index";
 import { findQueues } from "../../../../client/overview/find-queues";
 import { type Context, printResult, type Run } from "../../context";
-import { EXIT, UsageError } from "../../exit-codes";
+import { UsageError } from "../../exit-codes";
 import { formatAge, formatProcess } from "../../format";
 import { type Column, renderTable } from "../../table";
 import { formatMetrics } from "./metrics";
 
 interface ListOptions {
-  readonly scan?: true;
   readonly prometheus?: true;
 }
 
 export function addQueueStatus(queue: CommandUnknownOpts, run: Run): void {
   queue
     .command("list")
-    .description("list the queues that have jobs or workers")
+    .description("list the queues that have jobs, workers or a pause")
     .argument("[prefix]", "list only the queues whose names have this prefix")
-    .option("--scan", "read every key, to find all queues in a large store")
-    .option("--prometheus", "print gauges for Prometheus; exit with 1 if a queue may be missing")
+    // Scripts pass this to get a complete list, which they now get without it.
+    .addOption(new Option("--scan").hideHelp())
+    .option("--prometheus", "print gauges for Prometheus")
     .action((prefix = "", options) => run((context) => listQueues(context, prefix, options)));
   queue
     .command("show")
@@ -86,15 +86,14 @@ export async function listQueues(
   context: Context,
   prefix: string,
   { prometheus }: ListOptions,
-): Promise<number> {
+): Promise<undefined> {
   const { client, isJson, signal, wallMs } = context;
   if (prometheus && isJson) throw new UsageError("pass either --prometheus or --json, not both");
-  const statuses = await findQueues(client, { prefix, signal });
+  const { items: statuses } = await findQueues(client, { prefix, signal });
   const items = statuses.map((status) => statusToJson(status, wallMs()));
-  await printResult(context, { items, complete: true }, () =>
+  return printResult(context, { items, complete: true }, () =>
     prometheus ? formatMetrics(statuses, wallMs()) : renderQueues(items, context),
   );
-  return EXIT.ok;
 }
 
 async function show(context: Context, name: string): Promise<undefined> {

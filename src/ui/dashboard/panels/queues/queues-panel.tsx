@@ -2,7 +2,6 @@
 import { type Signal, useSignal } from "@preact/signals";
 import type { QueueStatus } from "../../../../client/index";
 import { findQueues } from "../../../../client/overview/find-queues";
-import { readQueueStatuses } from "../../../../client/overview/queue-status";
 import { turnOf, wallMs } from "../../live/clock";
 import { escapeKey, formatCount } from "../../view/formats";
 import { formatAge } from "../../view/jobs";
@@ -16,7 +15,6 @@ import { Table } from "../table";
 import { useRead } from "../use-read";
 import { OpenQueue, STATUS_REFRESH_MS } from "./open-queue";
 
-const SEARCH_REFRESH_MS = 10_000;
 const QUEUES_SHOWN = 20;
 const COUNTED_STATES = ["ready", "delayed", "active", "dead"] as const;
 const HEADINGS = ["Name", "Ready", "Delayed", "Active", "Dead", "Workers", "Oldest job"];
@@ -31,28 +29,20 @@ export function QueuesPanels() {
 function QueueList({ prefix }: { readonly prefix: Signal<string> }) {
   const { cluster } = usePage();
   const rights = cluster.rights.value;
-  const found = useRead(rights && prefix.value, turnOf(SEARCH_REFRESH_MS), () =>
-    findQueues(cluster.client(), { prefix: prefix.peek(), countsOnly: true }),
+  const reading = useRead(rights && prefix.value, turnOf(STATUS_REFRESH_MS), () =>
+    findQueues(cluster.client(), { prefix: prefix.peek(), limit: QUEUES_SHOWN }),
   );
-  const names = found.body?.map(({ name }) => name) ?? [];
-  const shown = names.slice(0, QUEUES_SHOWN);
-  const statuses = useRead(
-    found.body ? JSON.stringify(shown) : null,
-    turnOf(STATUS_REFRESH_MS),
-    () => readQueueStatuses(cluster.client(), shown, {}),
-  );
-  const queues = statuses.body;
-  const failure = found.failure ?? statuses.failure;
+  const { body, failure } = reading;
+  const queues = body?.items;
   const readLimit = rights && describeReadLimit(rights);
-  const note = `the first ${QUEUES_SHOWN} of ${formatCount(names.length)}`;
   return (
     <Panel
       id="queues"
       title="Queues"
-      note={names.length > QUEUES_SHOWN ? note : undefined}
+      note={body?.more ? `the first ${QUEUES_SHOWN}` : undefined}
       tools={<SearchField label="Queue name prefix" placeholder="Name prefix" text={prefix} />}
     >
-      <ReadStatus subject="the queues" reading={{ body: queues, failure }} />
+      <ReadStatus subject="the queues" reading={reading} />
       {queues !== undefined && queues.length > 0 && (
         <Table label="List of queues" headings={HEADINGS} isStacked numbers={6}>
           {queues.map((status) => (
@@ -63,8 +53,8 @@ function QueueList({ prefix }: { readonly prefix: Signal<string> }) {
       {queues?.length === 0 && failure === null && (
         <p class="empty">No queue with jobs or workers was found.</p>
       )}
-      {/* A queue without jobs and workers can still be paused, or have kept results. */}
-      {prefix.value !== "" && !names.includes(prefix.value) && (
+      {/* A queue without jobs and workers can still have kept results. */}
+      {prefix.value !== "" && !queues?.some(({ name }) => name === prefix.value) && (
         <p class="aside">
           <a href={queueHash({ name: prefix.value, state: "ready" })}>
             Open the queue {escapeKey(prefix.value)}
