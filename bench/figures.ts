@@ -80,6 +80,8 @@ const WORKERS = [
   "1 worker of concurrency 1",
   "1 worker of concurrency 16",
   "16 workers of concurrency 1",
+  "1 HTTP worker",
+  "16 HTTP workers",
 ];
 const LARGE_READS = [
   "getMany of 10,000 keys",
@@ -89,7 +91,9 @@ const LARGE_READS = [
 const JOB_CALLS = [
   "queue.get among 200,000 jobs",
   "queue.cancel among 200,000 jobs",
+  "queue.counts of 200,000 jobs",
   "queue.add, 64 callers",
+  "queue.add with IDs, 64 callers",
 ];
 const MILLION_KEYS_SETS = "a million keys, sets";
 const MILLION_KEYS_RESTART = "a million keys, restart after a kill";
