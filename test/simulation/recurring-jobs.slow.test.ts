@@ -1,8 +1,8 @@
-/** Random runs with faults, in which jobs postpone themselves and calls by ID share searches. */
+/** Random runs with faults, in which jobs postpone themselves and calls by ID run concurrently. */
 import { expect, test } from "bun:test";
 import { Seeded } from "../../src/simulation/runtime/seeded";
 import { editJobs } from "../checker/actions/edit-jobs";
-import { runQueue } from "../checker/actions/run-queue";
+import { drawClientQueue, runQueue } from "../checker/actions/run-queue";
 import { drawScenario } from "../checker/draw-scenario";
 import { Run } from "../checker/run";
 import type { Scenario } from "../checker/scenario";
@@ -14,12 +14,12 @@ function drawRecurring(seed: string): Scenario {
   const scenario = drawScenario(seed);
   const random = new Seeded(seed).fork("recurring jobs");
   const plan = { setup: scenario.setup, id: scenario.actions.length };
-  const queue = runQueue.draw(random, plan);
+  const queue = drawClientQueue(random, plan);
   const jobs = queue.jobs.map((job) => ({
     ...job,
     workMs: random.pick([0, 50]),
     outcomes: [job.outcomes[0], "succeed"],
-    // Each crash takes a TTL. A delay of 10 s gives the job a hint.
+    // Each crash takes a TTL. A delay of 10 s gives the job a note.
     periodsMs:
       job.outcomes[0] === "crash"
         ? [0, 100]

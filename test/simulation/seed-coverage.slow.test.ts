@@ -17,6 +17,7 @@ const FEATURES: Readonly<Record<string, (setup: Setup) => unknown>> = {
   "a long outage": ({ faultPhase }) => faultPhase === "longOutage",
   "a check of readiness": ({ faultPhase }) => faultPhase === "readiness",
   "an old cluster": ({ age }) => age,
+  "a held upgrade": ({ heldMs, storedLevel }) => storedLevel !== undefined && heldMs,
   "long replays": ({ hasLongReplays }) => hasLongReplays,
   "a restart under leases": ({ hasLeaseOutage }) => hasLeaseOutage,
   "low limits": ({ isCramped }) => isCramped,

@@ -15,5 +15,6 @@ export const wrongClock: ActionKind<Params> = {
   }),
   perform(run, { node, offsetMs }) {
     run.target(node).wallOffsetMs = offsetMs;
+    run.queues.model.wallOffsetsMs.add(offsetMs);
   },
 };

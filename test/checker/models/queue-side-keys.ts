@@ -1,4 +1,4 @@
-/** The rules for the keys beside the states of jobs: results, notes, progress and hosts. */
+/** The rules for the keys beside the states of jobs: results, notes, markers, progress and hosts. */
 import type { Version } from "./txn-model";
 
 /** The values of a queue as JSON, by key without the queue's name. */
@@ -42,6 +42,8 @@ export function faultOfSideKey(name: string, write: Write): string | null {
       const waits = (folder: string) => after.has(`${folder}/${value.position}/${id}`);
       return waits("ready") || waits("delayed") ? null : "names a position without its job";
     }
+    case "once":
+      return after.has(`jobs/${id}`) && !before.has(`jobs/${id}`) ? null : "marks no new job";
     case "worker":
       return after.has(`workers/${rest}`) ? null : "describes no worker";
     default:

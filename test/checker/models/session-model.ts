@@ -22,8 +22,8 @@ interface SlotWrite {
 
 /** Returns null for an ordinary idempotency key. */
 export function slotWriteOf(key: string): SlotWrite | null {
-  const [id = "", slot, sequence] = key.split(".");
-  return id.startsWith("bs1-") ? { id, slot: Number(slot), sequence: Number(sequence) } : null;
+  const [, id, slot, sequence] = /^(bs1-[^.]+)\.(\d+)\.(\d+)$/.exec(key) ?? [];
+  return id !== undefined ? { id, slot: Number(slot), sequence: Number(sequence) } : null;
 }
 
 export class SessionModel {

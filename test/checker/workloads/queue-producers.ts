@@ -48,7 +48,7 @@ export interface JobPlan {
 
 export const PLAIN_JOB: JobPlan = { pauseMs: 0, delayMs: 0, workMs: 0, outcomes: ["succeed"] };
 
-type PlannedJob = JobPlan & { readonly id: string; readonly dueAtMs: number };
+export type PlannedJob = JobPlan & { readonly id: string; readonly dueAtMs: number };
 
 export class QueueProducers {
   readonly plans = new Map<string, PlannedJob>();
