@@ -51,7 +51,7 @@ export class WaitingWorkers {
   /** A repeated request can wait beside its original. */
   readonly #byWorker = new Map<Key, Set<Waiter>>();
   /** Oldest first. */
-  readonly #turns = new Map<Waiter, Turn>();
+  private readonly turns = new Map<Waiter, Turn>();
   /** The workers whose claims or key have changed since the last check, with the revision. */
   readonly #changed = new Map<Key, Revision>();
   /** Those among them that wait here, and have not been notified. */
@@ -82,7 +82,7 @@ export class WaitingWorkers {
     const same = this.#byWorker.get(waiter.worker);
     if (same?.delete(waiter) && same.size === 0) this.#byWorker.delete(waiter.worker);
     this.#waiters.delete(waiter);
-    if (this.#turns.delete(waiter)) this.checkSoon();
+    if (this.turns.delete(waiter)) this.checkSoon();
   }
 
   close(): void {
@@ -93,10 +93,10 @@ export class WaitingWorkers {
   /** A worker's key or one of its claims has changed. */
   onWorkerChanged(worker: Key, hasClaimed: boolean): void {
     this.#changed.set(worker, this.#options.projection.revision);
-    if (!hasClaimed || this.#turns.size === 0) return;
+    if (!hasClaimed || this.turns.size === 0) return;
     // A worker that waits elsewhere has taken a job for which some turn was meant.
-    for (const waiter of this.#byWorker.get(worker) ?? this.#turns.keys().take(1)) {
-      this.#turns.delete(waiter);
+    for (const waiter of this.#byWorker.get(worker) ?? this.turns.keys().take(1)) {
+      this.turns.delete(waiter);
     }
   }
 
@@ -147,21 +147,21 @@ export class WaitingWorkers {
     const { queues } = projection;
     const wallMs = Math.floor(clock.wallMs());
     let unserved = queues.countDue(this.#queue, wallMs);
-    if (unserved === 0) this.#turns.clear();
-    for (const [waiter, { endsAtMs, slots }] of this.#turns) {
-      if (endsAtMs <= nowMs) this.#turns.delete(waiter);
+    if (unserved === 0) this.turns.clear();
+    for (const [waiter, { endsAtMs, slots }] of this.turns) {
+      if (endsAtMs <= nowMs) this.turns.delete(waiter);
       else unserved -= slots;
     }
     for (const waiter of unserved > 0 ? [...this.#waiters] : []) {
-      if (this.#turns.has(waiter)) continue;
+      if (this.turns.has(waiter)) continue;
       const slots = waiter.max - queues.countClaims(this.#queue, waiter.worker);
       if (slots <= 0 || !queues.hasWorkFor(this.#queue, waiter.worker, wallMs)) continue;
-      this.#turns.set(waiter, { slots, endsAtMs: nowMs + TURN_MS });
+      this.turns.set(waiter, { slots, endsAtMs: nowMs + TURN_MS });
       this.#wakeInTurn(waiter, "jobs");
       unserved -= slots;
       if (unserved <= 0) break;
     }
-    const [oldest] = this.#turns.values();
+    const [oldest] = this.turns.values();
     const untilDueMs = queues.nextDueMs(this.#queue, wallMs) - wallMs;
     const dueAtMs =
       nowMs + (Number.isFinite(untilDueMs) ? Math.min(untilDueMs, CLOCK_CHECK_MS) : untilDueMs);

@@ -1,10 +1,15 @@
 /** Bugs in the calls that add, find and change the jobs of a queue. */
+import type { Caller } from "../../../src/api/service/caller";
+import { HANDLERS } from "../../../src/api/service/handlers";
 import { TransactionState } from "../../../src/client/keys/transact-state";
-import { JOB_EDITS } from "../check-names";
-import { type Mutant, replace } from "./mutant";
+import { JobApplier } from "../../../src/store/kv/queue/job-applier";
+import { QueueView } from "../../../src/store/kv/queue/queue-view";
+import { JOB_EDITS, LOG_ORDER } from "../check-names";
+import { around, jobMutant } from "./job-patches";
+import type { Mutant } from "./mutant";
 import type { Script } from "./script";
 
-export const editingJobs: Script = {
+const editingJobs: Script = {
   seedsMax: 10,
   play({ kit, run }) {
     const { cluster, jobEditors } = run;
@@ -16,7 +21,7 @@ export const editingJobs: Script = {
 };
 
 /** The queue is deleted again and again, also between a lost response and its repeat. */
-export const deletingQueue: Script = {
+const deletingQueue: Script = {
   seedsMax: 10,
   play(stage) {
     const { cluster, programs } = stage.run;
@@ -32,42 +37,74 @@ export const deletingQueue: Script = {
   },
 };
 
-type Method = (this: unknown, ...args: never[]) => unknown;
+type Request = Parameters<Caller["run"]>[0];
 
-/** A mutant that replaces a method. `change` gets a function that calls the original. */
-const mutant = (
-  [id, bug]: readonly [string, string],
-  [owner, name]: readonly [object, string],
-  change: (proceed: (...others: unknown[]) => unknown, ...args: never[]) => unknown,
-  script = editingJobs,
-): Mutant => ({
-  id,
-  bug,
-  source: "ours",
-  caughtBy: [JOB_EDITS],
-  patches: (countCall) => [
-    replace<Method>(
-      owner,
-      name,
-      (original) =>
-        function (...args) {
-          countCall();
-          const proceed = (...others: unknown[]) =>
-            Reflect.apply(original, this, others.length > 0 ? others : args);
-          return change(proceed, ...args);
-        },
-    ),
-  ],
-  script,
-});
+/** Changes the steps with which a node repeats one job of a shared add. */
+const repeating = (run: (caller: Caller, request: Request, timeoutMs: number) => unknown) =>
+  around(HANDLERS, "repeatAdd", (proceed, caller: Caller, ...others) =>
+    proceed({ run: (request: Request, ms: number) => run(caller, request, ms) }, ...others),
+  );
+
+/** The cached result of the shared write has these numbers instead. */
+const misreading = (returned: readonly number[]) =>
+  repeating(async (caller, request, timeoutMs) => {
+    const response = await caller.run(request, timeoutMs);
+    return request.kind === "sessionResult" ? { ...Object(response), returned } : response;
+  });
 
 export const jobEditMutants: readonly Mutant[] = [
-  mutant(
+  jobMutant(
     [
       "job-edit-ignores-conflict",
-      "A change of a job commits although a worker has moved the job meanwhile.",
+      "`transact` commits although a worker has moved its job meanwhile.",
     ],
-    [TransactionState.prototype, "expect"],
-    () => {},
+    JOB_EDITS,
+    editingJobs,
+    around(TransactionState.prototype, "expect", () => {}),
+  ),
+  jobMutant(
+    ["job-search-omits-running", "The search for a job omits the running ones."],
+    LOG_ORDER,
+    editingJobs,
+    around(QueueView.prototype, "stateAt", (proceed, folder) =>
+      folder === "active" ? null : proceed(),
+    ),
+  ),
+  jobMutant(
+    [
+      "state-key-unchecked",
+      "A change skips a job that has left the state key that the node names.",
+    ],
+    LOG_ORDER,
+    editingJobs,
+    around(JobApplier.prototype, "locate", (proceed) => proceed() || true),
+  ),
+  jobMutant(
+    ["shared-add-skips-shared-key", "The repeat of a shared add has a key of its own at once."],
+    JOB_EDITS,
+    editingJobs,
+    around(
+      HANDLERS,
+      "repeatAdd",
+      (proceed, caller, request: { idempotencyKey: string; index: number }, ms) => {
+        const { idempotencyKey, index } = request;
+        return proceed(caller, { ...request, idempotencyKey: `${idempotencyKey}#${index}` }, ms);
+      },
+    ),
+  ),
+  jobMutant(
+    ["shared-add-ignores-result", "The repeat of a shared add misses that the write was applied."],
+    JOB_EDITS,
+    deletingQueue,
+    misreading([]),
+  ),
+  jobMutant(
+    [
+      "shared-add-trusts-mismatch",
+      "The repeat of a shared add takes another repeat for the write.",
+    ],
+    JOB_EDITS,
+    editingJobs,
+    misreading(Array.from({ length: 128 }, () => 1)),
   ),
 ];

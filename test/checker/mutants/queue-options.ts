@@ -1,37 +1,24 @@
 /** Bugs in the pause, the priorities, the results and the repeats of a job queue. */
 
 import { Queue } from "../../../src/client/queue/queue";
-import { QUEUE_SAFETY } from "../check-names";
+import { NO_KEY } from "../../../src/store/kv/key-index";
+import { KeyVersions } from "../../../src/store/kv/key-versions";
+import { JobPositions } from "../../../src/store/kv/queue/job-positions";
+import { LOG_ORDER, QUEUE_SAFETY } from "../check-names";
 import type { JobPlan } from "../workloads/queue-producers";
+import { around, jobMutant, proposing, whileApplying } from "./job-patches";
 import { type Mutant, replace } from "./mutant";
-import { workerHosts } from "./queues";
-import type { Script, Stage } from "./script";
+import { LATER_JOB, queueScript } from "./queues";
+import type { Script } from "./script";
 
-const JOB = { pauseMs: 300, delayMs: 0, workMs: 0, outcomes: ["succeed", "succeed"] } as const;
-
-/** One worker, which keeps results, runs these jobs. `fault` strikes after 400 ms. */
-const keeping = (plans: readonly Partial<JobPlan>[], fault = (_: Stage) => {}): Script => ({
-  seedsMax: 1,
-  play(stage) {
-    const { kit, run } = stage;
-    const { cluster, queues } = run;
-    kit.until(() => kit.nodes.every((node) => run.past.isKeptOn(node)));
-    const jobs = plans.map((plan) => ({ ...JOB, ...plan }));
+/** One worker, which keeps results, runs these jobs. */
+const keeping = (plans: readonly Partial<JobPlan>[]): Script =>
+  queueScript(({ run: { cluster, queues } }) => {
+    const jobs = plans.map((plan) => ({ ...LATER_JOB, ...plan }));
     queues.producers.start(cluster.first, jobs);
     queues.work(cluster.first, { concurrency: 1, keepMs: 4000 });
-    cluster.run(400);
-    fault(stage);
     cluster.runUntil(() => !queues.producers.isProducing, 10_000);
-    queues.checkDrained(kit.nodes);
-  },
-});
-
-/** The worker hears nothing, not even of a pause, until its first job has ended. */
-export function stallWatch(stage: Stage): void {
-  for (const node of stage.kit.nodes) workerHosts(stage)[0]?.cut(node, ["toClient"]);
-  stage.run.cluster.run(700);
-  workerHosts(stage)[0]?.heal();
-}
+  });
 
 type Add = (this: Queue, value: unknown, options: object) => unknown;
 
@@ -61,6 +48,37 @@ const ignoring = (
 });
 
 export const queueOptionMutants: readonly Mutant[] = [
+  jobMutant(
+    ["job-claimed-during-pause", "The entry that ends a job claims the next one during a pause."],
+    LOG_ORDER,
+    keeping([{ workMs: 500, companions: [0, 0] }, { queuePauseMs: 1500 }]),
+    whileApplying(
+      ({ op }) => op === "claimJobs",
+      around(KeyVersions.prototype, "idOf", (proceed, key: string) =>
+        key.endsWith("/~/paused") ? NO_KEY : proceed(),
+      ),
+    ),
+  ),
+  jobMutant(
+    ["result-kept-for-good", "The record of a completed job has no TTL."],
+    QUEUE_SAFETY,
+    keeping([{}]),
+    proposing((step) => step.op === "endJob" && { durationMs: 0 }),
+  ),
+  jobMutant(
+    ["last-priority-first", "A worker gets the jobs with priority 9 before the others."],
+    QUEUE_SAFETY,
+    keeping([{ queuePauseMs: 300, companions: [9] }]),
+    around(JobPositions.prototype, "ready", (proceed, queue, priority: number) =>
+      proceed(queue, 9 - priority),
+    ),
+  ),
+  jobMutant(
+    ["retry-delay-ignored", "A failed job is due before the delay that its worker has chosen."],
+    QUEUE_SAFETY,
+    keeping([{ outcomes: ["throw", "succeed"], retryDelayMs: 700 }]),
+    proposing((step) => step.op === "endJob" && step.outcome === "failed" && { durationMs: 1 }),
+  ),
   ignoring(
     "repeated-add-adds-again",
     "A repeat of `add` is a new call, so a completed job runs again.",
