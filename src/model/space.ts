@@ -3,6 +3,7 @@
  * in `request-kinds.ts`. Full disks, the memory quota and the alarms all decide by that effect.
  */
 
+import { isRenewal } from "./queue/operations";
 import type { Txn } from "./txn";
 import { summarize } from "./txn-summary";
 
@@ -41,7 +42,13 @@ export const SPACE_RULES: { readonly [Effect in SpaceEffect]: SpaceRules } = {
 
 export function spaceEffectOfTxn(txn: Txn): SpaceEffect {
   if (summarize(txn).onlyDeletes) return "deletes";
+  if (isClaimRenewal(txn)) return "maintains";
   return isFirstRewrite(txn) ? "rewrites" : "stores";
+}
+
+function isClaimRenewal({ failure, success }: Txn): boolean {
+  const [claim] = success;
+  return claim?.op === "claimJobs" && success.length + failure.length === 1 && isRenewal(claim);
 }
 
 /** Whether the transaction only raises the version of one key from 1 to 2. */

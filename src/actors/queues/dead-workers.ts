@@ -11,8 +11,8 @@ import type { QueueMonitor } from "../../store/kv/queue/queue-monitor";
 const SEARCH_STEP_WORKERS = 1_024;
 
 export class DeadWorkers {
-  /** Whether a request is ending orphans. Others leave them to it. */
-  isRecovering = false;
+  /** No request takes the orphans before this time. It is infinite while one is ending them. */
+  takenUntilMs = 0;
   /** Every dead worker with claims before `#searchFrom`, and possibly other workers. */
   readonly #suspected = new Set<Key>();
   /** Where in `active` the search continues, or null once it is complete. */
@@ -39,13 +39,15 @@ export class DeadWorkers {
   /** Returns as many orphans as one entry may end. It also takes the next step of the search. */
   findOrphans(limit = JOBS_PER_REQUEST_MAX): Claim[] {
     if (this.#searchFrom !== null) this.#search();
-    const orphans: Claim[] = [];
+    const orphans = new Map<Key, Claim>();
     for (const worker of this.#suspected) {
-      const claims = this.monitor.findOrphans(this.queue, worker, limit - orphans.length);
+      const claims = this.monitor.findOrphans(this.queue, worker, limit - orphans.size);
       if (claims.length === 0) this.#suspected.delete(worker);
-      if (orphans.push(...claims) === limit) break;
+      // A write by hand can give a job two claims, but a transaction may name it only once.
+      for (const claim of claims) orphans.getOrInsert(claim.id, claim);
+      if (orphans.size === limit) break;
     }
-    return orphans;
+    return [...orphans.values()];
   }
 
   #search(): void {

@@ -10,7 +10,7 @@
  * the caller's idempotency key, and at most one is applied.
  */
 import type { CommandResult, TxnCommand } from "../../model/command";
-import { asNotApplied, RequestError } from "../../model/errors";
+import { asNotApplied, isQuotaRefusal, RequestError } from "../../model/errors";
 import type { JobContext } from "../../model/queue/operations";
 import type { Done, RequestContext } from "../../model/request";
 import { summarize } from "../../model/txn-summary";
@@ -79,6 +79,3 @@ export class JobWrites {
     locate();
   }
 }
-
-const isQuotaRefusal = ({ code, facts }: RequestError): boolean =>
-  code === "out_of_space" && facts.outcome === "not_applied" && facts.limit !== undefined;

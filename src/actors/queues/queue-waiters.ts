@@ -4,7 +4,6 @@
  */
 import { queueKey } from "../../model/queue/keys";
 import type { Claim } from "../../model/queue/requests";
-import type { Release } from "../../model/shares";
 import type { Key } from "../../model/types";
 import type { KvReader } from "../../store/kv/kv-reader";
 import { every, type Interval, type Module } from "../raft/module";
@@ -16,6 +15,7 @@ import { type Waiter, WaitingWorkers } from "./waiting-workers";
 const IDLE_MS = 30_000;
 /** The most queues without waiters that are followed. */
 const IDLE_QUEUES_MAX = 10_000;
+const REFUSED_RETRY_MS = 2_000;
 
 export interface QueueWaitersOptions {
   readonly clock: Clock;
@@ -25,7 +25,8 @@ export interface QueueWaitersOptions {
 /** The claims of dead workers that one request should end. It must call `release` afterwards. */
 export interface Orphans {
   readonly claims: readonly Claim[];
-  readonly release: Release;
+  /** After a refusal, as under an alarm, the node waits before it offers them again. */
+  readonly release: (wasRefused?: boolean) => void;
 }
 
 export class QueueWaiters implements Module {
@@ -61,14 +62,15 @@ export class QueueWaiters implements Module {
   takeOrphans(queue: Key): Orphans | null {
     const workers = this.#follow(queue);
     const { dead } = workers;
-    if (dead.isRecovering) return null;
+    const { clock } = this.#options;
+    if (clock.nowMs() < dead.takenUntilMs) return null;
     workers.noteChanges();
     const claims = dead.findOrphans();
     if (dead.isSearching) workers.checkSoon();
     if (claims.length === 0) return null;
-    dead.isRecovering = true;
-    const release = () => {
-      dead.isRecovering = false;
+    dead.takenUntilMs = Number.POSITIVE_INFINITY;
+    const release = (wasRefused = false) => {
+      dead.takenUntilMs = wasRefused ? clock.nowMs() + REFUSED_RETRY_MS : 0;
     };
     return { claims, release };
   }

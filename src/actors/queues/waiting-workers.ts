@@ -11,7 +11,9 @@
  *     2 ms      A claims                      B
  *     100 ms    B is frozen, so it has not    C
  *
- * A lost event, a frozen worker and a node whose clock is behind therefore only delay a job.
+ * A lost event, a frozen worker and a node whose clock is behind therefore only delay a job. B is
+ * now *silent*, like a worker that is closing. It is still woken, but its slots do not count until
+ * it claims again, so it delays no further job.
  */
 import type { Wake } from "../../model/queue/requests";
 import type { Key, Revision } from "../../model/types";
@@ -52,6 +54,7 @@ export class WaitingWorkers {
   readonly #byWorker = new Map<Key, Set<Waiter>>();
   /** Oldest first. */
   private readonly turns = new Map<Waiter, Turn>();
+  readonly #silent = new WeakSet<Waiter>();
   /** The workers whose claims or key have changed since the last check, with the revision. */
   readonly #changed = new Map<Key, Revision>();
   /** Those among them that wait here, and have not been notified. */
@@ -93,10 +96,11 @@ export class WaitingWorkers {
   /** A worker's key or one of its claims has changed. */
   onWorkerChanged(worker: Key, hasClaimed: boolean): void {
     this.#changed.set(worker, this.#options.projection.revision);
-    if (!hasClaimed || this.turns.size === 0) return;
+    if (!hasClaimed) return;
     // A worker that waits elsewhere has taken a job for which some turn was meant.
     for (const waiter of this.#byWorker.get(worker) ?? this.turns.keys().take(1)) {
       this.turns.delete(waiter);
+      if (waiter.worker === worker) this.#silent.delete(waiter);
     }
   }
 
@@ -149,18 +153,10 @@ export class WaitingWorkers {
     let unserved = queues.countDue(this.#queue, wallMs);
     if (unserved === 0) this.turns.clear();
     for (const [waiter, { endsAtMs, slots }] of this.turns) {
-      if (endsAtMs <= nowMs) this.turns.delete(waiter);
-      else unserved -= slots;
+      if (endsAtMs > nowMs) unserved -= slots;
+      else if (this.turns.delete(waiter)) this.#silent.add(waiter);
     }
-    for (const waiter of unserved > 0 ? [...this.#waiters] : []) {
-      if (this.turns.has(waiter)) continue;
-      const slots = waiter.max - queues.countClaims(this.#queue, waiter.worker);
-      if (slots <= 0 || !queues.hasWorkFor(this.#queue, waiter.worker, wallMs)) continue;
-      this.turns.set(waiter, { slots, endsAtMs: nowMs + TURN_MS });
-      this.#wakeInTurn(waiter, "jobs");
-      unserved -= slots;
-      if (unserved <= 0) break;
-    }
+    if (unserved > 0) this.#startTurns(unserved, nowMs, wallMs);
     const [oldest] = this.turns.values();
     const untilDueMs = queues.nextDueMs(this.#queue, wallMs) - wallMs;
     const dueAtMs =
@@ -168,12 +164,32 @@ export class WaitingWorkers {
     return Math.min(oldest?.endsAtMs ?? dueAtMs, dueAtMs);
   }
 
+  #startTurns(jobCount: number, nowMs: number, wallMs: number): void {
+    const { queues } = this.#options.projection;
+    let unserved = jobCount;
+    // A busy queue has no free slot, so it is not searched.
+    let work: ReturnType<typeof queues.findWork> | undefined;
+    for (const waiter of [...this.#waiters]) {
+      if (this.turns.has(waiter)) continue;
+      const freeSlots = waiter.max - queues.countClaims(this.#queue, waiter.worker);
+      if (freeSlots <= 0) continue;
+      work ??= queues.findWork(this.#queue, wallMs);
+      if (work === null) return;
+      if (work === "suspects" && queues.holdsSuspect(this.#queue, waiter.worker)) continue;
+      const slots = this.#silent.has(waiter) ? 0 : freeSlots;
+      this.turns.set(waiter, { slots, endsAtMs: nowMs + TURN_MS });
+      this.#wakeInTurn(waiter, "jobs");
+      unserved -= slots;
+      if (unserved <= 0) return;
+    }
+  }
+
   /** Any worker can recover jobs, even a full one. */
   #wakeForOrphans(nowMs: number): number {
     const [first] = this.#waiters;
     if (first !== undefined && nowMs >= this.#recoverAtMs) {
       this.#recoverAtMs = nowMs + TURN_MS;
-      if (!this.dead.isRecovering) this.#wakeInTurn(first, "orphans");
+      if (nowMs >= this.dead.takenUntilMs) this.#wakeInTurn(first, "orphans");
     }
     return this.#recoverAtMs;
   }

@@ -44,6 +44,9 @@ export interface ClaimJobs {
   readonly ttlMs: number;
 }
 
+/** A claim of no job only restarts the TTL of its worker's key, if that exists. */
+export const isRenewal = ({ max, ttlMs }: ClaimJobs): boolean => max === 0 && ttlMs > 0;
+
 /** They are stored by index, so only append. `suspect` is a failure that marks the job. */
 export const JOB_OUTCOMES = [
   "completed",

@@ -1,5 +1,5 @@
 /** Which workers a node wakes, and when. */
-import { expect, test } from "bun:test";
+import { expect, spyOn, test } from "bun:test";
 import { QueueWaiters } from "../../../src/actors/queues/queue-waiters";
 import { TURN_MS } from "../../../src/actors/queues/waiting-workers";
 import { addJob, claimJobs, NOW_MS, queueState, workerId } from "../../store/kv/queue/queue-state";
@@ -40,7 +40,34 @@ test("wakes as many free slots as there are jobs", () => {
 test("passes the turn of a worker that does not claim to the next, again and again", () => {
   const { after, run } = waiting(1, 1);
   run([addJob("a")]);
-  expect([after(0), after(TURN_MS), after(TURN_MS)]).toEqual([["1 jobs"], ["2 jobs"], ["1 jobs"]]);
+  expect([after(0), after(TURN_MS)]).toEqual([["1 jobs"], ["2 jobs"]]);
+  expect(after(TURN_MS)).toEqual(["1 jobs", "2 jobs"]);
+});
+
+test("counts no slots of a worker that has let its turn pass, until it claims again", () => {
+  const { after, run } = waiting(3, 3);
+  const wakesForJob = (id, taker) => {
+    run([addJob(id)]);
+    const wakes = after(0);
+    run([claimJobs(taker, 3, { after: Number.MAX_SAFE_INTEGER })]);
+    after(TURN_MS);
+    return wakes;
+  };
+  run([addJob("a")]);
+  after(TURN_MS);
+  run([claimJobs(2)]);
+  after(TURN_MS);
+  expect(wakesForJob("b", 1)).toEqual(["1 jobs", "2 jobs"]);
+  expect(wakesForJob("c", 1)).toEqual(["1 jobs"]);
+});
+
+test("searches the queue once for all waiters, and stops at the first due job", () => {
+  const { after, run } = waiting(...Array(50).fill(1));
+  run(Array.from({ length: 100 }, (_, at) => addJob(`${at}`, { delayMs: 1_000, priority: 5 })));
+  after(999);
+  using searches = spyOn(VersionStore.prototype, "findLive");
+  expect(after(1)).toHaveLength(50);
+  expect(searches.mock.calls.length).toBeLessThan(10);
 });
 
 test("wakes at once for a new job after a worker on another node has taken the last", () => {

@@ -136,6 +136,10 @@ export class JobModel {
   }
 
   #claim({ after, max, takesSuspect, ttlMs, worker }: ClaimJobs): boolean {
+    if (max === 0 && ttlMs > 0 && this.#get(`workers/${worker}`) !== null) {
+      this.#put(`workers/${worker}`, "json null", ttlMs);
+      return true;
+    }
     const jobs = this.#jobs();
     const held = jobs.filter(({ folder, part }) => folder === "active" && part === worker);
     const slots = Math.min(max - held.length, CLAIMS_PER_ENTRY_MAX);

@@ -37,8 +37,7 @@ export function commandIdentity(command: Command | WriteCall): string | null {
 
 /** Equal claims, endings and renewals can be different requests. `QueueModel` checks their effects. */
 const isOfWorker = (txn: Txn): boolean =>
-  jobOperationsOf(txn).some(({ op }) => op === "claimJobs" || op === "endJob") ||
-  txn.success.some((step) => step.op === "touch" && step.key.includes("/workers/"));
+  jobOperationsOf(txn).some(({ op }) => op === "claimJobs" || op === "endJob");
 
 /** Returns whether an injected fault explains this wrong result. */
 type Excuse = (node: SimulatedNode, result: CommandResult) => boolean;

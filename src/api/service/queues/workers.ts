@@ -10,7 +10,15 @@
  * key: it claims nothing while the worker has a job that it does not know, and lists that job.
  */
 import type { TxnResult } from "../../../model/command";
-import { asNotApplied, asUnknown, RequestError, refused, timedOut } from "../../../model/errors";
+import {
+  asNotApplied,
+  asUnknown,
+  isOutOfSpace,
+  isQuotaRefusal,
+  RequestError,
+  refused,
+  timedOut,
+} from "../../../model/errors";
 import {
   type Decision,
   decideEnding,
@@ -78,10 +86,12 @@ export const workerHandlers: Handlers<"claimJob" | "endClaim" | "renewClaim" | "
     const steps = new WorkerSteps(caller, request, timeoutMs);
     return steps.withLeanRetry(async (terms) => {
       const { operation, ...ended } = decideEnding(terms, claim, ending);
-      // The lean attempt has another fingerprint. The claim still lets only one of them apply.
-      const idempotencyKey = terms.isLean ? null : request.idempotencyKey;
       const txn = { compares: holdsClaim(queue, claim), success: [operation, ...operations] };
-      const result = await steps.write(txn, idempotencyKey);
+      const result = await steps.write(txn, request.idempotencyKey).catch((error: unknown) => {
+        // There is no space to cache the result. The claim still lets only one request apply.
+        if (!terms.isLean || !isQuotaRefusal(error)) throw error;
+        return steps.write(txn);
+      });
       assertHeld(result);
       const { release, results, revision } = result;
       return { ...ended, results: results?.slice(1) ?? null, revision, release };
@@ -89,8 +99,8 @@ export const workerHandlers: Handlers<"claimJob" | "endClaim" | "renewClaim" | "
   },
 
   async renewClaim(caller, { claim, queue, ttlMs }, timeoutMs) {
-    const touch = { op: "touch", key: queueKey(queue, "workers", claim.worker), ttlMs } as const;
-    const txn = { compares: holdsClaim(queue, claim), success: [touch], failure: NONE };
+    const renewal = { ...httpClaim(queue, claim.worker, ttlMs), max: 0 };
+    const txn = { compares: holdsClaim(queue, claim), success: [renewal], failure: NONE };
     assertHeld(
       await caller.run(
         { kind: "txn", command: { op: "txn", idempotencyKey: null, ...txn } },
@@ -101,6 +111,16 @@ export const workerHandlers: Handlers<"claimJob" | "endClaim" | "renewClaim" | "
   },
 };
 
+const httpClaim = (queue: Key, worker: Key, ttlMs: number): ClaimJobs => ({
+  op: "claimJobs",
+  queue,
+  worker,
+  max: 1,
+  after: 0,
+  takesSuspect: true,
+  ttlMs,
+});
+
 /** Tries to claim one job without waiting. `isCaughtUp` allows a read of this node's own state. */
 function claimOne(
   caller: Caller,
@@ -109,16 +129,7 @@ function claimOne(
   timeoutMs: number,
   isCaughtUp: boolean,
 ): Promise<QueueResponses["claimJob"]> {
-  const { queue, ttlMs } = request;
-  const claim = {
-    op: "claimJobs",
-    queue,
-    worker,
-    max: 1,
-    after: 0,
-    takesSuspect: true,
-    ttlMs,
-  } as const;
+  const claim = httpClaim(request.queue, worker, request.ttlMs);
   const steps = new WorkerSteps(caller, request, timeoutMs, isCaughtUp);
   return steps.reportingWrites(async () => {
     await steps.recover();
@@ -188,7 +199,10 @@ class WorkerSteps {
     return result;
   }
 
-  /** A full quota or an alarm must not leave a job active, so an ending is repeated with less. */
+  /**
+   * Only workers can free a quota that jobs have filled, so an ending is then repeated with less. A
+   * mismatch can mean that an earlier request with this idempotency key has done that.
+   */
   async withLeanRetry<Response>(
     send: (terms: EndingTerms) => Promise<Response>,
   ): Promise<Response> {
@@ -197,7 +211,8 @@ class WorkerSteps {
     try {
       return await send({ queue, retry, limits, isLean: false });
     } catch (error) {
-      if (!isOutOfSpace(error)) throw error;
+      const isMismatch = error instanceof RequestError && error.code === "idempotency_mismatch";
+      if (!isQuotaRefusal(error) && !isMismatch) throw error;
       return send({ queue, retry, limits, isLean: true });
     }
   }
@@ -216,7 +231,8 @@ class WorkerSteps {
     return this.withLeanRetry(async (terms) => {
       if (claim.max === 0) return send(terms, NONE);
       return send(terms, [claim]).catch((error: unknown) => {
-        if (!terms.isLean || !isOutOfSpace(error)) throw error;
+        const shouldBeLean = isQuotaRefusal(error) && !terms.isLean;
+        if (shouldBeLean || !isOutOfSpace(error)) throw error;
         return send(terms, NONE);
       });
     });
@@ -242,14 +258,16 @@ class WorkerSteps {
   async recover(): Promise<Recovered> {
     const orphans = this.caller.environment.node.takeOrphans(this.terms.queue);
     if (orphans === null) return NONE;
+    let wasRefused = false;
     try {
       return await this.recoverClaims(orphans.claims);
     } catch (error) {
       // The jobs stay where they are, and a later request tries again.
-      if (isOutOfSpace(error)) return NONE;
+      wasRefused = isOutOfSpace(error);
+      if (wasRefused) return NONE;
       throw error;
     } finally {
-      orphans.release();
+      orphans.release(wasRefused);
     }
   }
 
@@ -284,11 +302,6 @@ class WorkerSteps {
     return this.caller.options.connection?.signal.aborted === true;
   }
 }
-
-const isOutOfSpace = (error: unknown): boolean =>
-  error instanceof RequestError &&
-  error.code === "out_of_space" &&
-  error.facts.outcome === "not_applied";
 
 function holdsClaim(queue: Key, { id, token, worker }: Claim): readonly Compare[] {
   const workerKey = queueKey(queue, "workers", worker);

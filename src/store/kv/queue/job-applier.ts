@@ -15,6 +15,7 @@ import {
   type ChangeJob,
   type ClaimJobs,
   type EndJob,
+  isRenewal,
   type JobContext,
   type JobOperation,
   ONCE_MS_DEFAULT,
@@ -147,8 +148,10 @@ export class JobApplier {
       this.#remove(key);
       this.#put(claimKey(queue, worker, id), encodeState(attempts + 1, isSuspect, priority));
     }
-    if (ttlMs > 0 && claimed.length > 0) {
-      this.#put(queueKey(queue, "workers", worker), WORKER_VALUE, ttlMs);
+    if (ttlMs > 0) {
+      const key = queueKey(queue, "workers", worker);
+      const isAlive = isRenewal(claim) ? newestOf(this.#state, key) !== null : claimed.length > 0;
+      if (isAlive) this.#put(key, WORKER_VALUE, ttlMs);
     }
     return this.#changes > 0;
   }

@@ -43,6 +43,8 @@ export interface Selection {
   readonly work: number;
 }
 
+type Claimant = Pick<ClaimJobs, "queue" | "takesSuspect" | "worker">;
+
 const NOTHING: Selection = { claimed: [], promoted: [], stray: [], work: 0 };
 
 /** Returns the keys of a worker's claims, in the order of their IDs. */
@@ -54,25 +56,38 @@ export const dueEnd = (queue: Key, wallMs: number): Key =>
   queueKey(queue, "delayed", positionPrefix(0, wallMs + 1));
 
 export function selectJobs(state: KvState, claim: ClaimJobs, wallMs: number): Selection {
-  const slots = countFreeSlots(state, claim);
-  return slots > 0 ? new Selector(state, claim, slots).select(wallMs) : NOTHING;
+  const { held, slots } = countSlots(state, claim);
+  const selection = slots > 0 ? new Selector(state, claim, slots).select(wallMs) : NOTHING;
+  return { ...selection, work: selection.work + held };
 }
 
 /** Whether a claim would change a key. */
 export function hasWork(state: KvState, claim: ClaimJobs, wallMs: number): boolean {
-  if (countFreeSlots(state, claim) <= 0) return false;
-  const { claimed, promoted, stray } = new Selector(state, claim, 1).select(wallMs);
+  return countSlots(state, claim).slots > 0 && hasSelection(state, claim, wallMs);
+}
+
+/** Whether a worker with a free slot would change a key, unless the queue is paused. */
+export function hasSelection(state: KvState, claimant: Claimant, wallMs: number): boolean {
+  const { claimed, promoted, stray } = new Selector(state, claimant, 1, true).select(wallMs);
   return claimed.length + promoted.length + stray.length > 0;
 }
 
-function countFreeSlots(state: KvState, { after, max, queue, ttlMs, worker }: ClaimJobs): number {
+/** Returns how many jobs a claim may take, and how many claims were read to find that out. */
+function countSlots(
+  state: KvState,
+  { after, max, queue, ttlMs, worker }: ClaimJobs,
+): { readonly slots: number; readonly held: number } {
   const { versions } = state;
-  if (max === 0 || newestOf(state, pausedKey(queue)) !== null) return 0;
-  if (ttlMs === 0 && newestOf(state, queueKey(queue, "workers", worker)) === null) return 0;
+  const mayClaim =
+    max > 0 &&
+    newestOf(state, pausedKey(queue)) === null &&
+    (ttlMs > 0 || newestOf(state, queueKey(queue, "workers", worker)) !== null);
+  if (!mayClaim) return { slots: 0, held: 0 };
   const heldMax = Math.min(max, JOBS_HELD_MAX);
   const held = findClaimKeys(state, queue, worker, heldMax);
   const hasUnknown = held.some((id) => versions.revisionOf(versions.newest(id)) > after);
-  return hasUnknown ? 0 : Math.min(JOBS_CLAIMED_MAX, heldMax - held.length);
+  const slots = hasUnknown ? 0 : Math.min(JOBS_CLAIMED_MAX, heldMax - held.length);
+  return { slots, held: held.length };
 }
 
 class Selector {
@@ -86,8 +101,9 @@ class Selector {
 
   constructor(
     private readonly state: KvState,
-    private readonly claim: ClaimJobs,
+    private readonly claim: Claimant,
     private readonly slots: number,
+    private readonly stopsAtFirstChange = false,
   ) {
     this.#takesSuspect = claim.takesSuspect;
   }
@@ -138,6 +154,7 @@ class Selector {
   #promote(job: JobState): void {
     if (this.#isWritten(job)) this.#isDone = true;
     else this.#promoted.add(job);
+    this.#isDone ||= this.stopsAtFirstChange;
   }
 
   #consider(job: JobState): void {
@@ -148,7 +165,7 @@ class Selector {
     if (valueBytes === undefined) {
       this.#promoted.delete(job);
       this.#stray.push(job);
-      this.#skip();
+      this.#isDone = !this.#skip() || this.stopsAtFirstChange;
     } else if ((job.isSuspect && !this.#takesSuspect) || this.#isHeld(job.id)) {
       this.#skip();
     } else {

@@ -12,7 +12,7 @@ import {
   STATE_FOLDERS,
   waitingPrefix,
 } from "../../../model/queue/keys";
-import { JOBS_HELD_MAX } from "../../../model/queue/operations";
+import { JOBS_SKIPPED_MAX } from "../../../model/queue/operations";
 import { POSITION, POSITION_DIGITS, timeOf } from "../../../model/queue/positions";
 import type { Claim } from "../../../model/queue/requests";
 import { ALL_KEYS } from "../../../model/rights";
@@ -20,11 +20,14 @@ import { spanOfPrefix } from "../../../model/txn";
 import type { Key } from "../../../model/types";
 import type { KeyId } from "../key-index";
 import type { KvState } from "../kv-state";
-import { dueEnd, findClaimKeys, hasWork } from "./job-selection";
+import { dueEnd, findClaimKeys, hasSelection } from "./job-selection";
 import { isWorkerKey, type JobState, newestOf, parseState } from "./job-states";
 
 /** The part of a key in which the folder of a queue can start. */
 const NAME_AND_FOLDER_LENGTH = QUEUE_NAME_BYTES_MAX + "/workers/".length;
+
+/** A name that is not a worker's ID, so it has no claims. */
+const NO_WORKER = "" as Key;
 
 /** A copy, because `exec` changes its `lastIndex`. */
 const folderPattern = new RegExp(FOLDER);
@@ -70,25 +73,30 @@ export class QueueMonitor {
     return this.#state().versions.count(claims, null).count;
   }
 
-  /** Whether a worker with a free slot would find something to claim. */
-  hasWorkFor(queue: Key, worker: Key, wallMs: number): boolean {
-    const state = this.#state();
-    const after = state.currentRevision;
-    const claim = { op: "claimJobs", queue, worker, max: JOBS_HELD_MAX, after, ttlMs: 1 } as const;
-    if (hasWork(state, { ...claim, takesSuspect: false }, wallMs)) return true;
-    if (!hasWork(state, { ...claim, takesSuspect: true }, wallMs)) return false;
-    return !findClaimKeys(state, queue, worker).some((id) => this.#claimAt(queue, id)?.isSuspect);
+  /** Returns what a worker with a free slot would find, unless the queue is paused. */
+  findWork(queue: Key, wallMs: number): "jobs" | "suspects" | null {
+    const finds = (takesSuspect: boolean) =>
+      hasSelection(this.#state(), { queue, takesSuspect, worker: NO_WORKER }, wallMs);
+    if (finds(false)) return "jobs";
+    return finds(true) ? "suspects" : null;
+  }
+
+  holdsSuspect(queue: Key, worker: Key): boolean {
+    const claims = findClaimKeys(this.#state(), queue, worker);
+    return claims.some((id) => this.#claimAt(queue, id)?.isSuspect);
   }
 
   /** Returns up to `limit` claims of a worker, or none if it is alive. */
   findOrphans(queue: Key, worker: Key, limit: number): Claim[] {
     const state = this.#state();
     if (newestOf(state, queueKey(queue, "workers", worker)) !== null) return [];
-    return findClaimKeys(state, queue, worker, limit).flatMap((keyId) => {
-      const claim = this.#claimAt(queue, keyId);
-      if (claim === null || !this.#hasJob(queue, claim)) return [];
-      return { id: claim.id, token: claim.revision, attempt: claim.attempts, worker };
-    });
+    return findClaimKeys(state, queue, worker, limit + JOBS_SKIPPED_MAX)
+      .values()
+      .map((keyId) => this.#claimAt(queue, keyId))
+      .filter((claim): claim is JobState => claim !== null && this.#hasJob(queue, claim))
+      .take(limit)
+      .map(({ attempts, id, revision }) => ({ id, token: revision, attempt: attempts, worker }))
+      .toArray();
   }
 
   /**

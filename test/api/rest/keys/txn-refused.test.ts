@@ -12,7 +12,8 @@ describe("a transaction is refused before it reaches the node", () => {
   const nested = (depth: number): object => (depth === 0 ? {} : { then: [nested(depth - 1)] });
   const twice = (key: string) => `two operations of the transaction write the key "${key}"`;
   const known =
-    "set, touch, increment, delete, delete_prefix, get, list, move, or if, then and else";
+    "set, touch, increment, delete, delete_prefix, get, list, move, " +
+    "add_job, cancel_job, reschedule_job, or if, then and else";
   const one = `an operation has one of ${known}`;
   const cases: readonly (readonly [why: string, body: object, detail: unknown])[] = [
     ["for a member that it does not know", { when: [] }, "body when: unexpected property"],

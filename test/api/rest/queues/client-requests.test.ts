@@ -88,7 +88,9 @@ describe("a worker's request", () => {
     const { node, work } = await withWorker([1, 2, 3]);
     const { jobs, revision: after } = await work();
     await node.commit({ op: "alarm", alarm: { kind: "noSpace", member: 1 }, isActive: true });
-    const response = await work({ after, keep_ms: 1_000, end: jobs.map(completed) });
+    const end = jobs.map(completed);
+    expect(await work({ after, keep_ms: 1_000, end })).toMatchObject({ status: 507 });
+    const response = await work({ after, end });
     expect(response).toMatchObject({ ended: ["completed", "completed"], jobs: [] });
   });
 });
