@@ -2,6 +2,7 @@
 import { expect, spyOn, test } from "bun:test";
 import { QueueWaiters } from "../../../src/actors/queues/queue-waiters";
 import { TURN_MS } from "../../../src/actors/queues/waiting-workers";
+import { KeyVersions } from "../../../src/store/kv/key-versions";
 import { addJob, claimJobs, NOW_MS, queueState, workerId } from "../../store/kv/queue/queue-state";
 import { FakeClock } from "../../support/fake-clock";
 
@@ -65,7 +66,7 @@ test("searches the queue once for all waiters, and stops at the first due job", 
   const { after, run } = waiting(...Array(50).fill(1));
   run(Array.from({ length: 100 }, (_, at) => addJob(`${at}`, { delayMs: 1_000, priority: 5 })));
   after(999);
-  using searches = spyOn(VersionStore.prototype, "findLive");
+  using searches = spyOn(KeyVersions.prototype, "findLive");
   expect(after(1)).toHaveLength(50);
   expect(searches.mock.calls.length).toBeLessThan(10);
 });

@@ -310,7 +310,7 @@ describe("foreign keys in the folders of a queue", () => {
   const FOLDERS = ["jobs", "ready", "delayed", "active", "dead", "workers"];
 
   test(
-    "are not listed or changed",
+    "are not counted, listed or changed",
     on(async ({ client, keys, queue, storeEveryState }) => {
       await storeEveryState("q");
       for (const folder of FOLDERS) {
@@ -324,6 +324,7 @@ describe("foreign keys in the folders of a queue", () => {
       await client.deletePrefix("q/jobs/eu-1/dead/");
       await client.set("q/dead/r", { attempts: 1, note: "mine" });
       const before = await keys();
+      expect(await queue.counts()).toEqual({ ready: 1, delayed: 1, active: 1, dead: 1 });
       for (const state of ["ready", "delayed", "active"]) {
         expect(await Array.fromAsync(queue.list({ state }))).toMatchObject([{ id: state[0] }]);
       }
@@ -336,6 +337,17 @@ describe("foreign keys in the folders of a queue", () => {
       }
       expect(await queue.get("r")).toMatchObject({ state: "ready" });
       expect(await keys()).toEqual(before);
+    }),
+  );
+
+  test(
+    "are not counted at either end of a long folder",
+    on(async ({ client, queue }) => {
+      await queue.addMany(jobs(100));
+      const foreign = Array.from({ length: 40 }, (_, at) => [`0/${at}`, `09${at}`]).flat();
+      await client.txn({ then: foreign.map((rest) => ({ set: `q/ready/${rest}`, value: 1 })) });
+      expect(await queue.counts()).toEqual({ ...EMPTY, ready: 100 });
+      expect(await queue.get("j50")).toMatchObject({ state: "ready" });
     }),
   );
 });

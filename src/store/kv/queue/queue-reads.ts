@@ -25,7 +25,7 @@ import { isWorkerKey } from "./job-states";
 import { QueueView } from "./queue-view";
 
 /** After this many jobs in a row, the rest of a folder is taken to be jobs too. */
-const SAMPLE_JOBS = 128;
+const SAMPLE_JOBS = { ready: 2, delayed: 2, active: 128, dead: 128 } as const;
 /** The size of a queue and of a worker in a response, apart from their names. */
 const QUEUE_BYTES = 192;
 const WORKER_BYTES = 128;
@@ -68,10 +68,9 @@ function* isEmpty(queue: QueueView, { counts, isPaused }: QueueInfo): Sliced<boo
 }
 
 function* readQueue(queue: QueueView, { countsOnly, wallMs }: QueuePageOptions): Sliced<QueueInfo> {
-  const { at, view } = queue;
   const counts = {
-    ready: yield* countKeys(view.state, queue.spanOf("ready"), at),
-    delayed: yield* countKeys(view.state, queue.spanOf("delayed"), at),
+    ready: yield* countJobs(queue, "ready"),
+    delayed: yield* countJobs(queue, "delayed"),
     active: yield* countJobs(queue, "active"),
     dead: yield* countJobs(queue, "dead"),
   };
@@ -85,13 +84,13 @@ function* readQueue(queue: QueueView, { countsOnly, wallMs }: QueuePageOptions):
 }
 
 /**
- * The index counts the keys of a folder. `active` and `dead` can also contain other keys, such as
- * those of a queue `NAME/dead`. Their names sort before or after the jobs, so this reads from each
+ * The index counts the keys of a folder. It can also contain other keys, such as those of a queue
+ * `NAME/dead`. Their names sort before or after the jobs, so this reads from each
  * end until it sees only jobs, and subtracts the others (x):
  *
  *     x x job job job ...not read... job job job x
  */
-function* countJobs(queue: QueueView, folder: "active" | "dead"): Sliced<number> {
+function* countJobs(queue: QueueView, folder: StateFolder): Sliced<number> {
   const span = queue.spanOf(folder);
   let unread = yield* countKeys(queue.view.state, span, queue.at);
   let count = unread;
@@ -103,7 +102,7 @@ function* countJobs(queue: QueueView, folder: "active" | "dead"): Sliced<number>
       const isJob = ownerOf(queue, folder, key) !== null;
       jobsInRow = isJob ? jobsInRow + 1 : 0;
       if (!isJob) count--;
-      if (--unread === 0 || jobsInRow === SAMPLE_JOBS) break;
+      if (--unread === 0 || jobsInRow === SAMPLE_JOBS[folder]) break;
     }
   }
   return count;
