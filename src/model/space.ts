@@ -3,7 +3,7 @@
  * in `request-kinds.ts`. Full disks, the memory quota and the alarms all decide by that effect.
  */
 
-import { isRenewal } from "./queue/operations";
+import { isRenewal } from "./job-operations";
 import type { Txn } from "./txn";
 import { summarize } from "./txn-summary";
 

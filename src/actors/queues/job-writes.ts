@@ -11,7 +11,7 @@
  */
 import type { CommandResult, TxnCommand } from "../../model/command";
 import { asNotApplied, isQuotaRefusal, RequestError } from "../../model/errors";
-import type { JobContext } from "../../model/queue/operations";
+import type { JobContext } from "../../model/job-operations";
 import type { Done, RequestContext } from "../../model/request";
 import { summarize } from "../../model/txn-summary";
 import { revision } from "../../model/types";

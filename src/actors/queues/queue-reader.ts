@@ -1,7 +1,7 @@
 /** Serves the reads of jobs and queues. Each is one read of `StateReader`, at one revision. */
 import { andThen, type Sliced } from "../../base/sliced";
 import { RequestError, timedOut } from "../../model/errors";
-import type { AddJob, ChangeJob, JobContext } from "../../model/queue/operations";
+import type { AddJob, ChangeJob, JobContext } from "../../model/job-operations";
 import type { QueuePage, QueueRange } from "../../model/queue/requests";
 import type { Done, RequestContext, RequestOf, ResponseOf } from "../../model/request";
 import type { Key } from "../../model/types";

@@ -50,7 +50,7 @@ export function preconditionFailed(modRevision?: Revision): RequestError {
 
 const DISARM = "run etcdctl alarm disarm";
 
-export function errorForReason(reason: TxnRefusal): RequestError {
+function errorForReason(reason: TxnRefusal): RequestError {
   switch (reason) {
     case "tooManyKeys":
       return refused(
@@ -60,9 +60,7 @@ export function errorForReason(reason: TxnRefusal): RequestError {
     case "keyWrittenTwice":
       return invalidRequest("the transaction writes a key twice");
     case "jobConflict":
-      return invalidRequest(
-        "the transaction names a job twice, or also writes keys in the folders of its queue",
-      );
+      return invalidRequest("the transaction names a job twice, or also writes its queue's keys");
     case "jobMoved":
       return timedOut("workers have moved the job during every attempt", "not_applied");
     case "notAnInteger":
@@ -87,12 +85,7 @@ export function errorForReason(reason: TxnRefusal): RequestError {
     case "tooManySessions":
       return overloaded("the cluster has the maximum number of sessions");
     case "sessionExpired":
-      return refused(
-        "session_expired",
-        "this Idempotency-Key belongs to a session that has expired or moved on to a later " +
-          "write; an earlier request with the key may have been applied",
-        { outcome: "unknown" },
-      );
+      return sessionExpired();
     case "outOfOrder":
       return refused("out_of_order", "the write that must precede this one has not been executed", {
         retryable: true,
@@ -114,6 +107,14 @@ export function errorForReason(reason: TxnRefusal): RequestError {
       return refused("key_not_found", "an operation keeps the value or lease of an absent key");
   }
 }
+
+export const sessionExpired = (): RequestError =>
+  refused(
+    "session_expired",
+    "this Idempotency-Key belongs to a session that has expired or moved on to a later " +
+      "write; an earlier request with the key may have been applied",
+    { outcome: "unknown" },
+  );
 
 export const leaseNotFound = (id: LeaseId) =>
   refused("lease_not_found", `there is no lease ${id}; it may have expired`);

@@ -6,7 +6,7 @@
  * call is repeated.
  */
 import { utf8Length } from "../../base/bytes";
-import { JOBS_PER_REQUEST_MAX } from "../../model/queue/operations";
+import { JOBS_PER_REQUEST_MAX } from "../../model/job-operations";
 import { storable } from "../arguments/storable";
 import { errorOfRepeat } from "../calls/repeats";
 import { isCached } from "../calls/retry-state";

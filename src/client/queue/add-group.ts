@@ -11,8 +11,9 @@
  * with the key of a session, which is the same for all accounts. So without a session, and after a
  * refusal, each call sends a write of its own.
  */
+
+import { JOBS_PER_REQUEST_MAX } from "../../model/job-operations";
 import { queueKey } from "../../model/queue/keys";
-import { JOBS_PER_REQUEST_MAX } from "../../model/queue/operations";
 import { parseSessionKey } from "../../model/session";
 import { type StandardSchema, validated } from "../arguments/schema";
 import { parseValue } from "../arguments/storable";

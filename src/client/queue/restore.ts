@@ -52,8 +52,8 @@ export const isOnceKey = (key: string): boolean => key.includes(sideFolder("once
 
 /**
  * Only a note that is newer than its job counts, so a restored one would be ignored or wrong. A
- * worker's key belongs to a running process, even if it has a TTL instead of a lease. `~added` marks
- * a write of 0.14.0 in this cluster's past, like an idempotency key.
+ * worker's key belongs to a running process, even if it has a TTL instead of a lease. `~added`
+ * marks a write of 0.14.0 in this cluster's past, like an idempotency key.
  */
 export const isTransientKey = (key: string): boolean =>
   key.includes(sideFolder("note")) || isKeyOfWorker(key) || key.includes("/delayed/~added/");

@@ -4,6 +4,7 @@
  * the same fingerprint.
  */
 import { toBase64, utf8Length } from "../../base/bytes";
+import type { EndJob } from "../job-operations";
 import { httpValueBytesMax, type RequestLimits } from "../request-limits";
 import { valueBytes } from "../txn-summary";
 import type { Key, Value } from "../types";
@@ -15,7 +16,6 @@ import {
   shortenError,
   shortenText,
 } from "./failures";
-import type { EndJob } from "./operations";
 import type { Attempt, Claim, Ended, Ending, RetryPolicy } from "./requests";
 
 /** An outage causes many notes, so they have a shorter error than a dead letter. */
@@ -102,7 +102,9 @@ function decideNext(terms: EndingTerms, attempt: Attempt, ending: Ending): Next 
   return { outcome: "failed", durationMs: ending.delayMs ?? backoffMs(retry, attempt), details };
 }
 
-/** Doubles with each attempt. Jitter adds up to a quarter, to separate jobs that failed together. */
+/**
+ * Doubles with each attempt. Jitter adds up to a quarter, to separate jobs that failed together.
+ */
 function backoffMs(retry: RetryPolicy, { attempt, id, token }: Attempt): number {
   let hash = token | 0;
   for (let at = 0; at < id.length; at++) {

@@ -1,13 +1,13 @@
 /** The requests on job queues, and their responses. */
 import type { Sequence } from "../../base/sequence";
 import type { CommitInfo, TxnResult } from "../command";
+import type { AddJob, ClaimJobs } from "../job-operations";
 import type { Release } from "../shares";
 import type { Operation } from "../txn";
 import type { Key, LogIndex, Revision, Value } from "../types";
 import type { WatchMessage } from "../watch";
 import type { Failure, JobError } from "./failures";
 import type { StateFolder } from "./keys";
-import type { AddJob, ClaimJobs } from "./operations";
 
 /** `retrying` selects the delayed jobs whose last attempt has failed. */
 export const JOB_STATES = ["ready", "delayed", "retrying", "active", "dead"] as const;

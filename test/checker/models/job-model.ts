@@ -1,7 +1,8 @@
 /**
  * An independent model of the four operations on jobs, written from the layout in
- * `src/model/queue/keys.ts`. It sorts where the store merges, and it omits the limits on skipped and
- * promoted keys, which no run reaches. The order of its writes is the order in which watches see them.
+ * `src/model/queue/keys.ts`. It sorts where the store merges, and it omits the limits on skipped
+ * and promoted keys, which no run reaches. The order of its writes is the order in which watches
+ * see them.
  */
 import type {
   AddJob,
@@ -10,7 +11,7 @@ import type {
   EndJob,
   JobContext,
   JobOperation,
-} from "../../../src/model/queue/operations";
+} from "../../../src/model/job-operations";
 import type { KeySpan, Operation, Txn } from "../../../src/model/txn";
 import type { State } from "./txn-model";
 
@@ -252,8 +253,8 @@ export class JobModel {
   }
 
   /**
-   * A ready job follows those of its priority, unless they are a minute ahead. A delayed one follows
-   * those of its priority and millisecond. Returns the position.
+   * A ready job follows those of its priority, unless they are a minute ahead. A delayed one
+   * follows those of its priority and millisecond. Returns the position.
    */
   #enqueue(id: string, delayMs: number, priority: number, value: string): string {
     const { wallMs } = this.context;

@@ -35,7 +35,9 @@ export function commandIdentity(command: Command | WriteCall): string | null {
   return command.op === "set" ? valueText(command) : null;
 }
 
-/** Equal claims, endings and renewals can be different requests. `QueueModel` checks their effects. */
+/**
+ * Equal claims, endings and renewals can be different requests. `QueueModel` checks their effects.
+ */
 const isOfWorker = (txn: Txn): boolean =>
   jobOperationsOf(txn).some(({ op }) => op === "claimJobs" || op === "endJob");
 

@@ -1,4 +1,6 @@
-/** The rules for the keys beside the states of jobs: results, notes, markers, progress and hosts. */
+/**
+ * The rules for the keys beside the states of jobs: results, notes, markers, progress and hosts.
+ */
 import type { Version } from "./txn-model";
 
 /** The values of a queue as JSON, by key without the queue's name. */

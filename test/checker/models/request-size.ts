@@ -1,5 +1,5 @@
 /** An independent model of the limits on a request, written from `docs/reference/limits.md`. */
-import type { JobOperation } from "../../../src/model/queue/operations";
+import type { JobOperation } from "../../../src/model/job-operations";
 import type { RequestLimits } from "../../../src/model/request-limits";
 import type { KeySpan, Operation, Txn } from "../../../src/model/txn";
 import { isOnJob } from "./job-model";

@@ -1,6 +1,7 @@
 /** An independent model of transactions. */
+
+import type { JobContext, JobOperation } from "../../../src/model/job-operations";
 import { MOVE_BYTES_MAX, MOVE_SKIPS_MAX } from "../../../src/model/limits";
-import type { JobContext, JobOperation } from "../../../src/model/queue/operations";
 import type {
   Compare,
   KeySpan,

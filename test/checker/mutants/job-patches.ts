@@ -1,7 +1,7 @@
 /** The places at which mutants change a job queue: the node's proposal, and the state machine. */
 import { JobWrites } from "../../../src/actors/queues/job-writes";
 import type { TxnCommand } from "../../../src/model/command";
-import type { JobOperation } from "../../../src/model/queue/operations";
+import type { JobOperation } from "../../../src/model/job-operations";
 import { JobApplier } from "../../../src/store/kv/queue/job-applier";
 import type { CheckName } from "../checks";
 import { isOnJob } from "../models/job-model";

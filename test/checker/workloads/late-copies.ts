@@ -1,4 +1,6 @@
-/** Plain HTTP requests, and a proxy that delivers a request again, possibly after its successors. */
+/**
+ * Plain HTTP requests, and a proxy that delivers a request again, possibly after its successors.
+ */
 import { type ClientHost, endpointOf } from "../../../src/simulation/clients/client-network";
 import type { SimulatedNode } from "../../../src/simulation/node/node";
 import type { Run } from "../run";
@@ -37,7 +39,10 @@ export async function post(
   return response && { status: response.status, body: JSON.parse(await response.text()) };
 }
 
-/** The copy outlives its sender, and nothing reads its response. It is a fault, so it ends with them. */
+/**
+ * The copy outlives its sender, and nothing reads its response. It is a fault, so it ends with
+ * them.
+ */
 export function sendCopy(run: Run, { random }: ClientHost, request: Post, delayMs?: number): void {
   const { programs } = run;
   run.later(delayMs ?? random.exponential(random.pick(COPY_DELAYS_MS)), () => {

@@ -1,4 +1,6 @@
-/** Runs the changelog's migration on `keyv-released.json`, which the drivers of two releases wrote. */
+/**
+ * Runs the changelog's migration on `keyv-released.json`, which the drivers of two releases wrote.
+ */
 import { afterEach, expect, setSystemTime, test } from "bun:test";
 import { KeyvBalsa } from "balsa/keyv";
 import { startBalsa } from "balsa/testing";

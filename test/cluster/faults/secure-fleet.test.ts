@@ -60,7 +60,8 @@ test.each(Object.entries(FLEETS))(
 const COMPARED_INSTANCES = 12;
 
 if (isTimed) {
-  // The reference is Node, because on Bun the clients of a process share the connections of `fetch`.
+  // The reference is Node, because on Bun the clients of a process share the connections of
+  // `fetch`.
   test.each([0, 3_000])(
     "with handshakes delayed by %d ms, the imitation connects about as often as the real client",
     async (holdMs) => {

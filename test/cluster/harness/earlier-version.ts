@@ -77,7 +77,9 @@ export function checkOutVersion(commit: string): string {
   return folder;
 }
 
-/** Keeps an upgraded cluster at the level of the previous release, so that it can be rolled back. */
+/**
+ * Keeps an upgraded cluster at the level of the previous release, so that it can be rolled back.
+ */
 export const KEEP_LEVEL: readonly string[] = ["--upgrade", "manual"];
 
 /** Restarts the nodes one at a time with the current version. */

@@ -2,10 +2,10 @@
 import { type Static, Type } from "@sinclair/typebox";
 import { DURATION_PATTERN, parseDurationMs } from "../../../base/durations";
 import { invalidRequest } from "../../../model/errors";
+import { type AddJob, type ChangeJob, DELAY_MS_MAX } from "../../../model/job-operations";
 import { textToKey } from "../../../model/key";
 import { deriveJobId } from "../../../model/queue/ids";
 import { JOB_ID_BYTES_MAX, QUEUE_NAME_BYTES_MAX } from "../../../model/queue/keys";
-import { type AddJob, type ChangeJob, DELAY_MS_MAX } from "../../../model/queue/operations";
 import { PRIORITY_MAX } from "../../../model/queue/positions";
 import type { Key, Value } from "../../../model/types";
 import { Encoding, JsonValue, noExtraProperties, OneOf } from "../schemas";
@@ -22,7 +22,7 @@ export const durationSchema = (name: string, description: string) =>
   });
 
 export const QueueName = Type.String({
-  description: `The name of the queue: 1 to ${QUEUE_NAME_BYTES_MAX} bytes. Its keys are under \`NAME/\`.`,
+  description: `A name of 1 to ${QUEUE_NAME_BYTES_MAX} bytes. The keys are under \`NAME/\`.`,
   examples: ["mail"],
 });
 export const JobId = Type.String({
@@ -52,7 +52,7 @@ export const newJobFields = {
     Type.Union([Type.String({ pattern: DURATION_PATTERN }), Type.Boolean()], {
       error: "once must be true, or a duration such as 24h",
       description:
-        "For this long, adds with `once` skip the `id` even after its job has ended. `true` is 24h.",
+        "How long adds with `once` skip the `id`, even after its job has ended. `true` is 24h.",
     }),
   ),
 };

@@ -138,7 +138,8 @@ async function claim(
   );
   const { job } = response;
   if (job === null) return replies.json('{"job":null}', response);
-  const held = `"claim":"${formatClaim({ ...terms, claim: job })}","expires_in_ms":${job.expiresInMs}`;
+  const claim = formatClaim({ ...terms, claim: job });
+  const held = `"claim":"${claim}","expires_in_ms":${job.expiresInMs}`;
   return replies.jsonPieces(
     [`{"job":{${attemptMembers(job)},${valueMembers(job.value)},${held}}}`],
     response,

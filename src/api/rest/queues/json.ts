@@ -108,7 +108,10 @@ export const attemptMembers = ({ attempt, id, token }: Attempt): string =>
   `"id":${quoted(id)},"token":${token},"attempt":${attempt}`;
 
 export const endedMembers = ({ delayMs, resultError, state }: Ended): string =>
-  `"state":"${state}"${members({ delay_ms: delayMs || undefined, result_error: resultError ?? undefined })}`;
+  `"state":"${state}"${members({
+    delay_ms: delayMs || undefined,
+    result_error: resultError ?? undefined,
+  })}`;
 
 /** Serializes the response to a worker's request incrementally. */
 export function* workJson(response: QueueResponses["work"]): Generator<string> {

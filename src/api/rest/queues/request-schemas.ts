@@ -2,8 +2,8 @@
 import { Type } from "@sinclair/typebox";
 import { t } from "elysia";
 import { DURATION_PATTERN } from "../../../base/durations";
+import { DELAY_MS_MAX, JOBS_HELD_MAX, JOBS_PER_REQUEST_MAX } from "../../../model/job-operations";
 import { LIST_ITEMS_MAX } from "../../../model/limits";
-import { DELAY_MS_MAX, JOBS_HELD_MAX, JOBS_PER_REQUEST_MAX } from "../../../model/queue/operations";
 import { JOB_STATES, QUEUE_ITEMS_DEFAULT } from "../../../model/queue/requests";
 import { durationSchema, NewJob, newJobFields, QueueName } from "../keys/job-operations";
 import { OperationDescription } from "../keys/txn-schemas";
@@ -156,7 +156,8 @@ export const ReleaseBody = Type.Object(
 );
 export const RenewBody = Type.Object({ claim }, example({ claim: CLAIM_EXAMPLE }));
 
-// The TypeScript client's own requests. Each is a line of a batch, and has a route that is not promised.
+// The TypeScript client's own requests. Each is a line of a batch, and has a route that is not
+// promised.
 
 export const addLineFields = {
   add: QueueName,

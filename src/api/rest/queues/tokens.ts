@@ -8,8 +8,8 @@ import { TypeCompiler } from "@sinclair/typebox/compiler";
 import { fromAnyBase64, readUtf8, toBase64Url, utf8Bytes } from "../../../base/bytes";
 import { crc32 } from "../../../base/crc32";
 import { invalidRequest } from "../../../model/errors";
+import { DELAY_MS_MAX } from "../../../model/job-operations";
 import { QUEUE_NAME_BYTES_MAX } from "../../../model/queue/keys";
-import { DELAY_MS_MAX } from "../../../model/queue/operations";
 import type { Claim, JobCursor, RetryPolicy } from "../../../model/queue/requests";
 import { type Key, revision } from "../../../model/types";
 
@@ -49,7 +49,9 @@ const keyText = (options: object = {}) =>
 const wholeNumber = (minimum: number, maximum = Number.MAX_SAFE_INTEGER) =>
   Type.Integer({ minimum, maximum });
 
-/** What an ending needs to know of its claim, so that its operation follows from the request alone. */
+/**
+ * What an ending needs to know of its claim, so that its operation follows from the request alone.
+ */
 export interface HeldClaim {
   readonly queue: Key;
   readonly claim: Claim;

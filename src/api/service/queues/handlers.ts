@@ -3,11 +3,17 @@ import { assert } from "../../../base/assert";
 import { mayRead } from "../../../model/access";
 import { asUnknown, invalidRequest, RequestError } from "../../../model/errors";
 import { pausedKey } from "../../../model/queue/keys";
-import { folderSpans, queueSpan } from "../../../model/queue/spans";
-import type { Compare, KeySpan, Operation, Txn } from "../../../model/txn";
+import { folderSpans } from "../../../model/queue/spans";
+import {
+  type Compare,
+  type KeySpan,
+  type Operation,
+  queueSpan,
+  type Txn,
+} from "../../../model/txn";
 import { type Key, NO_LEASE } from "../../../model/types";
 import type { Handlers } from "../caller";
-import { errorForReason } from "../rejections";
+import { sessionExpired } from "../rejections";
 import { waitHandlers } from "./waits";
 import { workerHandlers } from "./workers";
 
@@ -48,9 +54,9 @@ const otherHandlers: Handlers<"queues" | "pauseQueue" | "repeatAdd"> = {
   },
 
   /**
-   * Several calls have shared one write W, and one of them repeats its job without knowing the others.
-   * W had a session's key, whose slot executes one command, whichever account sends it. So the job is
-   * sent under that key:
+   * Several calls have shared one write W, and one of them repeats its job without knowing the
+   * others. W had a session's key, whose slot executes one command, whichever account sends it. So
+   * the job is sent under that key:
    *
    *     the slot has executed      so                                     the repeat
    *     nothing, or this repeat    a late W gets a mismatch               is done
@@ -77,7 +83,7 @@ const otherHandlers: Handlers<"queues" | "pauseQueue" | "repeatAdd"> = {
     const earlier = await caller
       .run({ kind: "sessionResult", idempotencyKey }, timeoutMs)
       .catch(throwAsUnknown);
-    if (earlier === null) throw errorForReason("sessionExpired");
+    if (earlier === null) throw sessionExpired();
     const numbers = (earlier.kind === "txn" && earlier.returned) || NONE;
     if (numbers.length < 2) return add(`${idempotencyKey}#${index}`);
     if (index >= numbers.length)

@@ -103,7 +103,10 @@ function isAwaited(job: JobInfo | null, addedAt: number | undefined): boolean {
   return job.state === "completed" ? job.stateRevision > addedAt : job.revision === addedAt;
 }
 
-/** Returns the next revision that changes the job's value or dead letter, or null if it is compacted. */
+/**
+ * Returns the next revision that changes the job's value or dead letter, or null if it is
+ * compacted.
+ */
 async function nextChange(
   caller: Caller,
   { id, onProgress, queue }: ServiceRequestOf<"awaitJob">,

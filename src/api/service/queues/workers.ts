@@ -1,10 +1,10 @@
 /**
- * The requests of workers. An HTTP claim and the request of a worker with a lease share their steps:
+ * The requests of workers. An HTTP claim and a worker with a lease share these steps:
  *
  *     step       what it does
  *     end        ends attempts and claims jobs, in one entry
  *     recover    ends the claims of dead workers, with this request's retry options
- *     claim      lists the worker's new claims, and proposes while it has none and the queue has work
+ *     claim      lists the worker's new claims, and proposes while it has none and could get one
  *
  * The response comes from the state and not from a cached result, so a repeat needs no idempotency
  * key: it claims nothing while the worker has a job that it does not know, and lists that job.
@@ -19,6 +19,7 @@ import {
   refused,
   timedOut,
 } from "../../../model/errors";
+import type { ClaimJobs } from "../../../model/job-operations";
 import {
   type Decision,
   decideEnding,
@@ -27,7 +28,6 @@ import {
 } from "../../../model/queue/endings";
 import { deriveWorkerId } from "../../../model/queue/ids";
 import { claimKey, queueKey } from "../../../model/queue/keys";
-import type { ClaimJobs } from "../../../model/queue/operations";
 import type {
   Claim,
   ClaimJobRequest,
@@ -177,7 +177,9 @@ class WorkerSteps {
     return Math.max(1, this.#dueMs - this.caller.environment.clock.nowMs());
   }
 
-  /** Once a step has written, the failure of a later one no longer means that nothing was applied. */
+  /**
+   * Once a step has written, the failure of a later one no longer means that nothing was applied.
+   */
   async reportingWrites<Response>(run: () => Promise<Response>): Promise<Response> {
     try {
       return await run();
@@ -217,7 +219,9 @@ class WorkerSteps {
     }
   }
 
-  /** Ends the attempts of a worker, and claims in the same entry unless there is no space for that. */
+  /**
+   * Ends the attempts of a worker, and claims in the same entry unless there is no space for that.
+   */
   async end({ endings, worker }: WorkRequest, claim: ClaimJobs) {
     const send = async (terms: EndingTerms, more: readonly Operation[]) => {
       const decisions = endings.map(([attempt, ending]) =>
@@ -291,7 +295,7 @@ class WorkerSteps {
       const mayWrite = found.hasWork && !this.isOverdue && !this.#isDisconnected;
       if (isCurrent && !mayWrite) return found;
       found.release?.();
-      // An entry orders the request too, so this node catches up only to report that there is no job.
+      // An entry orders the request too, so this node catches up only to report no job.
       if (mayWrite) await this.write({ success: [query.claim] });
       consistency = mayWrite ? "stale" : "linearizable";
     }

@@ -1,15 +1,6 @@
-/** Applies the job operations of one transaction. `model/queue/operations.ts` describes them. */
+/** Applies the job operations of one transaction. `model/job-operations.ts` describes them. */
 import { concatBytes, utf8Bytes } from "../../../base/bytes";
 import { type ValueSlice, valueInPlace } from "../../../codec/value-slice";
-import { parseFailure } from "../../../model/queue/failures";
-import {
-  claimKey,
-  JOB_ID_BYTES_MAX,
-  queueKey,
-  rivalKeys,
-  STATE_FOLDERS,
-  sideKey,
-} from "../../../model/queue/keys";
 import {
   type AddJob,
   type ChangeJob,
@@ -19,7 +10,16 @@ import {
   type JobContext,
   type JobOperation,
   ONCE_MS_DEFAULT,
-} from "../../../model/queue/operations";
+} from "../../../model/job-operations";
+import { parseFailure } from "../../../model/queue/failures";
+import {
+  claimKey,
+  JOB_ID_BYTES_MAX,
+  queueKey,
+  rivalKeys,
+  STATE_FOLDERS,
+  sideKey,
+} from "../../../model/queue/keys";
 import { readyPosition, timeOf } from "../../../model/queue/positions";
 import { type Key, NO_LEASE, type Revision, revision, type Value } from "../../../model/types";
 import { NO_DEADLINE } from "../item-bytes";
@@ -51,7 +51,9 @@ const DEFAULT_MARKER = '{"default":true}';
 const MARKERS = { default: jsonSlice(DEFAULT_MARKER), explicit: jsonSlice("{}") };
 const WORKER_VALUE = jsonSlice("null");
 
-/** Whether the add writes a note. A job with a priority needs one, because it moves when it is due. */
+/**
+ * Whether the add writes a note. A job with a priority needs one, because it moves when it is due.
+ */
 export const addWritesNote = ({ delayMs, priority }: AddJob): boolean =>
   delayMs >= NOTED_DELAY_MS_MIN || (delayMs > 0 && priority > 0);
 

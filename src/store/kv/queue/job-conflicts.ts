@@ -6,7 +6,9 @@ import { type KeySpan, spanOfPrefix } from "../../../model/txn";
 import type { Key } from "../../../model/types";
 import type { Step } from "../txn-path";
 
-/** Whether the steps name a job twice, or write in the folders of a queue whose jobs they change. */
+/**
+ * Whether the steps name a job twice, or write in the folders of a queue whose jobs they change.
+ */
 export function hasJobConflict(steps: readonly Step[]): boolean {
   if (steps.length < 2) return false;
   const idsByQueue = new Map<Key, Set<Key>>();

@@ -7,11 +7,13 @@ import {
   type JobContext,
   type JobOperation,
   onlyDeletesJob,
-} from "../../../model/queue/operations";
+} from "../../../model/job-operations";
 import { valueBytes } from "../../../model/txn-summary";
 import { addWritesNote } from "./job-applier";
 
-/** What a key of a queue needs beyond the queue's name and the job's ID: folder, position and state. */
+/**
+ * What a key of a queue needs beyond the queue's name and the job's ID: folder, position and state.
+ */
 const STATE_BYTES = 64;
 /** How much a state key can grow when its job moves. */
 const MOVE_BYTES = 64;

@@ -12,7 +12,9 @@ import {
 import type { Key } from "../../../model/types";
 import type { KvState } from "../kv-state";
 
-/** A position that is further ahead comes from a wrong clock, and must not drag later jobs along. */
+/**
+ * A position that is further ahead comes from a wrong clock, and must not drag later jobs along.
+ */
 const AHEAD_MS_MAX = 60_000;
 
 export class JobPositions {

@@ -35,7 +35,9 @@ export interface Located<Result> {
   load(): Result;
 }
 
-/** A page ends after it has passed over this many keys, such as delayed jobs that have not failed. */
+/**
+ * A page ends after it has passed over this many keys, such as delayed jobs that have not failed.
+ */
 const PAGE_SKIPS_MAX = 10_000;
 /** How many keys of one range a search reads before the next range has its turn. */
 const SCAN_TURN_KEYS = 64;

@@ -9,16 +9,10 @@
  *     delayed    00 10:01 C (tag 1)    00 10:03 D    00 10:04 E (tag 5)
  *     order      A, D, C, B, E
  *
- * A claim of three takes A, D and C, and moves E to `ready`, so that no later claim passes it again.
+ * A claim of three takes A, D and C, and moves E to `ready`, so that no later claim passes it
+ * again.
  */
 import { assert } from "../../../base/assert";
-import {
-  claimKey,
-  pausedKey,
-  queueKey,
-  type WaitingFolder,
-  waitingPrefix,
-} from "../../../model/queue/keys";
 import {
   type ClaimJobs,
   JOB_BYTES_CLAIMED_MAX,
@@ -26,7 +20,14 @@ import {
   JOBS_HELD_MAX,
   JOBS_PROMOTED_MAX,
   JOBS_SKIPPED_MAX,
-} from "../../../model/queue/operations";
+} from "../../../model/job-operations";
+import {
+  claimKey,
+  pausedKey,
+  queueKey,
+  type WaitingFolder,
+  waitingPrefix,
+} from "../../../model/queue/keys";
 import { isTagged, positionPrefix, readyPosition } from "../../../model/queue/positions";
 import type { Key } from "../../../model/types";
 import { type KeyId, NO_KEY } from "../key-index";

@@ -2,6 +2,8 @@
  * What a node needs to know about queues in order to wake workers, recover jobs and list names. It
  * reads the newest keys, even those of an unfinished entry, so each result is only a hint.
  */
+
+import { JOBS_SKIPPED_MAX } from "../../../model/job-operations";
 import { textOfKey } from "../../../model/key";
 import {
   FOLDER,
@@ -12,7 +14,6 @@ import {
   STATE_FOLDERS,
   waitingPrefix,
 } from "../../../model/queue/keys";
-import { JOBS_SKIPPED_MAX } from "../../../model/queue/operations";
 import { POSITION, POSITION_DIGITS, timeOf } from "../../../model/queue/positions";
 import type { Claim } from "../../../model/queue/requests";
 import { ALL_KEYS } from "../../../model/rights";

@@ -1,4 +1,7 @@
-/** Reads the counts, the workers and the oldest job of queues. The cost does not grow with a backlog. */
+/**
+ * Reads the counts, the workers and the oldest job of queues. The cost does not grow with a
+ * backlog.
+ */
 import type { Sliced } from "../../../base/sliced";
 import { textOfKey } from "../../../model/key";
 import {
@@ -6,7 +9,6 @@ import {
   pausedKey,
   queueKey,
   type StateFolder,
-  splitState,
   type WaitingFolder,
 } from "../../../model/queue/keys";
 import { timeOf } from "../../../model/queue/positions";
@@ -25,7 +27,7 @@ import { isWorkerKey } from "./job-states";
 import { QueueView } from "./queue-view";
 
 /** After this many jobs in a row, the rest of a folder is taken to be jobs too. */
-const SAMPLE_JOBS = { ready: 2, delayed: 2, active: 128, dead: 128 } as const;
+const SAMPLE_JOBS = { ready: 2, delayed: 2, active: 32, dead: 32 } as const;
 /** The size of a queue and of a worker in a response, apart from their names. */
 const QUEUE_BYTES = 192;
 const WORKER_BYTES = 128;
@@ -99,20 +101,13 @@ function* countJobs(queue: QueueView, folder: StateFolder): Sliced<number> {
     for (const key of unread > 0 ? queue.keys(span, { isDescending }) : []) {
       yield 2;
       if (queue.item(key) === null) continue;
-      const isJob = ownerOf(queue, folder, key) !== null;
+      const isJob = queue.stateAt(folder, key) !== null;
       jobsInRow = isJob ? jobsInRow + 1 : 0;
       if (!isJob) count--;
       if (--unread === 0 || jobsInRow === SAMPLE_JOBS[folder]) break;
     }
   }
   return count;
-}
-
-/** Returns the worker or position in a state key whose job exists, without reading its value. */
-function ownerOf(queue: QueueView, folder: StateFolder, key: Key): string | null {
-  const [part = null, id] =
-    splitState(folder, key.slice(queueKey(queue.queue, folder).length)) ?? [];
-  return id !== undefined && queue.addedAt(id as Key) > 0 ? part : null;
 }
 
 /** Returns when the oldest job that waits for a worker was added or became due. */
@@ -135,8 +130,8 @@ function* findFirstPosition(
 ): Sliced<string | null> {
   const span = { ...queue.spanOf(folder), key: queueKey(queue.queue, folder, start) };
   for (const key of queue.keys(span)) {
-    const position = queue.item(key) && ownerOf(queue, folder, key);
-    if (position !== null) return position;
+    const position = queue.stateAt(folder, key)?.part;
+    if (position !== undefined) return position;
     yield 1;
   }
   return null;

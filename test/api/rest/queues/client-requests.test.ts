@@ -12,7 +12,7 @@ async function withWorker(values, options = {}) {
 }
 
 describe("a worker's request", () => {
-  test("ends attempts and claims the next jobs in one entry, whatever --max-txn-ops is", async () => {
+  test("ends attempts and claims more in one entry, whatever --max-txn-ops is", async () => {
     const requestLimits = { txnOperationsMax: 1, requestBytesMax: 100_000 };
     const { node, work } = await withWorker([1, 2, 3, 4, 5], { nodes: 3, requestLimits });
     const first = await work();
@@ -56,7 +56,7 @@ describe("a worker's request", () => {
     expect(await drain()).toEqual([1, 2, 3, 4]);
   });
 
-  test("does nothing once the worker's key is gone, and a claim then recovers its jobs", async () => {
+  test("does nothing once the worker's key is gone, and a claim recovers its jobs", async () => {
     const { claim, lease, node, work } = await withWorker([1, 2]);
     const { jobs, revision: after } = await work({ max: 1 });
     await node.revoke(lease);

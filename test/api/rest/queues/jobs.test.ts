@@ -24,7 +24,7 @@ describe("an add", () => {
     expect((await status()).counts.ready).toBe(4);
   });
 
-  test("with once skips an ID after its completion, until the marker expires or a cancel", async () => {
+  test("with once skips an ID after its job, until the marker expires or a cancel", async () => {
     const { add, claim, end, node, txn } = queueApi();
     const isAdded = async () => (await add(1, { id: "a", once: "10s" })).added;
     await isAdded();

@@ -136,14 +136,17 @@ pythonTest(
   `
 def outcome(end):
     def finish():
-        end(call("POST", "/v1/jobs/claim?wait=30s", {"queue": "pages", "ttl": "5m"}, timeout=35)["job"])
+        terms = {"queue": "pages", "ttl": "5m"}
+        end(call("POST", "/v1/jobs/claim?wait=30s", terms, timeout=35)["job"])
     threading.Thread(target=finish).start()
     try:
         read_page("a")
     except (RuntimeError, LookupError) as error:
         return repr(error)
-dead = outcome(lambda job: call("POST", "/v1/jobs/fail", {"claim": job["claim"], "error": "gone", "dead": True}))
-canceled = outcome(lambda job: call("POST", "/v1/txn", {"then": [{"cancel_job": {"queue": "pages", "id": job["id"]}}]}))
+dead = outcome(lambda job: call(
+    "POST", "/v1/jobs/fail", {"claim": job["claim"], "error": "gone", "dead": True}))
+canceled = outcome(lambda job: call(
+    "POST", "/v1/txn", {"then": [{"cancel_job": {"queue": "pages", "id": job["id"]}}]}))
 attempts = []
 def process(url):
     attempts.append(url)
@@ -175,7 +178,8 @@ seen.append(job["attempt"])
 seen.append(run_steps(job, [lambda: seen.append(claim_version())] * 2, stopping))
 cancel = {"then": [{"cancel_job": {"queue": "tasks", "id": add("canceled")}}]}
 try:
-    run_steps(claim(), [lambda: call("POST", "/v1/txn", cancel), lambda: seen.append("too late")], stopping)
+    steps = [lambda: call("POST", "/v1/txn", cancel), lambda: seen.append("too late")]
+    run_steps(claim(), steps, stopping)
 except ClaimLost:
     seen.append("lost")
 print(json.dumps(seen))`,
@@ -194,7 +198,8 @@ for page in (2, 0, 1):
     with suppress(ClaimLost):
         complete_page(job, "second")
     merges.append([one["value"] for one in call("GET", "/v1/jobs?queue=merges")["items"]])
-print(json.dumps([merges, [item["value"] for item in call("GET", "/v1/kv?prefix=texts/")["items"]]]))`,
+texts = [item["value"] for item in call("GET", "/v1/kv?prefix=texts/")["items"]]
+print(json.dumps([merges, texts]))`,
   [
     [[], [], ["d"]],
     ["first", "first", "first"],

@@ -5,7 +5,7 @@ import {
   JOBS_CLAIMED_MAX,
   JOBS_PROMOTED_MAX,
   JOBS_SKIPPED_MAX,
-} from "../../../../src/model/queue/operations";
+} from "../../../../src/model/job-operations";
 import { text } from "../applied-log";
 import { addJob, claimJobs, NOW_MS, queueState, workerId } from "./queue-state";
 
@@ -138,7 +138,7 @@ describe("a claim", () => {
 });
 
 describe("a change of a job", () => {
-  test("is refused without a cached result if the job has moved or is newer than the search", () => {
+  test("is refused uncached if the job has moved or is newer than the search", () => {
     const state = queueState();
     const { revision } = state.run([addJob("a")]);
     const stateKeys = state.keys("q/ready/");

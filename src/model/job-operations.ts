@@ -1,5 +1,5 @@
 /**
- * The four operations of a transaction that change a job queue. `keys.ts` describes what they
+ * The four operations of a transaction that change a job queue. `queue/keys.ts` describes what they
  * write, and `store/kv/queue/job-applier.ts` applies them.
  *
  *                    addJob            claimJobs            endJob
@@ -9,7 +9,7 @@
  * `changeJob` cancels or reschedules a job. Each operation returns 0 if it was skipped, and
  * otherwise one more than the number of keys that it changed.
  */
-import type { Key, Revision, Value } from "../types";
+import type { Key, Revision, Value } from "./types";
 
 /** Skips its job if the queue has one with this ID. */
 export interface AddJob {
