@@ -6,6 +6,7 @@
 import { existsSync, mkdtempSync, readdirSync, readFileSync, rmdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { exitOnHelp } from "../../scripts/usage";
 import { projectRoot } from "../architecture/source";
 import { hasVersion } from "../cluster/harness/earlier-version";
 import { hasPrograms, requires } from "../support/requirements";
@@ -40,6 +41,7 @@ function removeControlGroups(containerdLog: string): void {
   visit("/sys/fs/cgroup");
 }
 
+exitOnHelp("usage: npm run test:kubernetes -- [OPTION of bun test...]");
 const isEquipped = [hasPrograms(DEBIAN), hasPrograms(CONDA, "conda-forge")].every(Boolean);
 const isRoot = requires(process.getuid?.() === 0, "a kubelet needs root");
 if (!isEquipped || !isRoot || !hasVersion(RELEASE)) process.exit(2);
