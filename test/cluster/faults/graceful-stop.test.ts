@@ -43,7 +43,8 @@ test("SIGTERM of the leader under load hands leadership over", () =>
       });
       expect(timeoutsOf(cluster.nodes)).toBe(timeouts);
       const unexpected = history.failures.filter((failure) => isUnexpected(failure, leader.id));
-      if (isTimed) expect(unexpected).toEqual([]);
+      // Only its duration tells a missing response from one that crossed the closing.
+      expect(unexpected.filter(({ code }) => isTimed || code !== "no_answer")).toEqual([]);
       expectLinearizable(history);
       leader.start();
       await cluster.catchesUp(leader);
