@@ -16,7 +16,7 @@ test("a waiting worker writes few entries for orphans that an alarm keeps", () =
   const dying = stage.spawn();
   stage.settle(dying.queue.work(forever));
   stage.cluster.run(100);
-  stage.settle(stage.spawn().queue.work(forever));
+  stage.settle(stage.spawn().queue.work(forever, { onEvent() {} }));
   const { running } = stage.cluster.first;
   raiseAlarm(stage);
   const { items } = stage.settle(stage.client.page({ prefix: "q/active/" }));

@@ -204,7 +204,7 @@ describe("an ending", () => {
     for (const [how, fields, detail] of [
       ["complete", { result: 1 }, "needs keep"],
       ["complete", { keep: "soon" }, "keep must be a duration"],
-      ["complete", { then: [{ set: "q/ready/x", value: 1 }] }, "folders of its queue"],
+      ["complete", { then: [{ set: "q/ready/x", value: 1 }] }, "writes its queue's keys"],
       ["complete", { then: [{ cancel_job: { queue: "q", id: job.id } }] }, "names a job twice"],
       ["fail", {}, "error"],
       ["release", { delay: "101 years" }, "delay must be"],
