@@ -37,6 +37,27 @@ const deletingQueue: Script = {
   },
 };
 
+/** A worker claims a job between its reschedule in `transact` and the commit. */
+const claimingDuringTransact: Script = {
+  seedsMax: 1,
+  play({ demand, kit, run }) {
+    const { cluster, programs } = run;
+    kit.until(() => kit.nodes.every((node) => run.past.isKeptOn(node)));
+    let isMoved: boolean | null = null;
+    programs.start("editor", async (host) => {
+      const client = programs.client(host, cluster.first);
+      await client.queue("slow").work(() => host.sleep(5000));
+      await client.queue("slow").add(0, { id: "a", delayMs: 100 });
+      isMoved = await client.transact(async (tx) => {
+        const isWaiting = await tx.queue("slow").reschedule("a", { delayMs: 1000 });
+        await host.sleep(200);
+        return isWaiting;
+      });
+    });
+    demand(JOB_EDITS, () => isMoved === false, 2000);
+  },
+};
+
 type Request = Parameters<Caller["run"]>[0];
 
 /** Changes the steps with which a node repeats one job of a shared add. */
@@ -59,7 +80,7 @@ export const jobEditMutants: readonly Mutant[] = [
       "`transact` commits although a worker has moved its job meanwhile.",
     ],
     JOB_EDITS,
-    editingJobs,
+    claimingDuringTransact,
     around(TransactionState.prototype, "expect", () => {}),
   ),
   jobMutant(
