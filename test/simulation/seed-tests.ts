@@ -41,7 +41,7 @@ export function testSeeds(seeds: readonly string[], testFile: string): void {
       expect(run.ttlClients.ttlCount).toBePositive();
       expect(run.ttlClients.incrementCount).toBePositive();
       expect(run.transactors.commitCount).toBePositive();
-      expect(run.queues.model.startCount).toBePositive();
+      if (run.order.model.hasJobs) expect(run.queues.model.startCount).toBePositive();
     });
   }
   test("few seeds skip the liveness phase", () => {
