@@ -219,7 +219,7 @@ pageTest("closing a confirmation stops its retries", async ({ admin, click, page
   await visit("#queues/mail");
   let writes = 0;
   await page.route("**/v1/**", (route) => {
-    if (!route.request().postData()?.includes('"delete"')) return route.continue();
+    if (!route.request().postData()?.includes('"cancel_job"')) return route.continue();
     writes++;
     return route.abort();
   });
