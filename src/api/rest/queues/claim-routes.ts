@@ -75,7 +75,10 @@ export const claimRoutes = (parts: QueueRouteParts) =>
       "/v1/jobs/complete",
       ({ credentials, query, request }) =>
         endClaim(parts, { credentials, query, request }, COMPLETE),
-      endingRoute(CompleteDescription, CompletedAnswer, "Complete a claimed job"),
+      {
+        ...endingRoute(CompleteDescription, CompletedAnswer, "Complete a claimed job"),
+        response: { 200: CompletedAnswer, ...claimProblems, 404: Problem },
+      },
     )
     .post(
       "/v1/jobs/fail",

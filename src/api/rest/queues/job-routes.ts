@@ -169,13 +169,14 @@ async function readJobs(
   if (id === undefined) {
     assertAbsent(query, ["wait", "revision"], "needs an id");
     const limit = query.limit ?? QUEUE_ITEMS_DEFAULT;
-    const after = cursor === undefined ? null : parseJobCursor(state, cursor);
+    const listing = { ...selection, state };
+    const after = cursor === undefined ? null : parseJobCursor(listing, cursor);
     const page = await service.call(
       credentials,
-      { kind: "jobs", ...selection, state, limit, cursor: after },
+      { kind: "jobs", ...listing, limit, cursor: after },
       options,
     );
-    const next = page.next && formatJobCursor(state, page.next);
+    const next = page.next && formatJobCursor(listing, page.next);
     return replies.jsonPieces(
       pageJson(
         page.jobs.map((job) => jobJson(job)),

@@ -10,7 +10,7 @@ import { crc32 } from "../../../base/crc32";
 import { invalidRequest } from "../../../model/errors";
 import { DELAY_MS_MAX } from "../../../model/job-operations";
 import { QUEUE_NAME_BYTES_MAX } from "../../../model/queue/keys";
-import type { Claim, JobCursor, RetryPolicy } from "../../../model/queue/requests";
+import type { Claim, JobCursor, JobPageQuery, RetryPolicy } from "../../../model/queue/requests";
 import { type Key, revision } from "../../../model/types";
 
 const CHECKSUM_DIGITS = 8;
@@ -105,12 +105,15 @@ const CURSOR_RULE = "cursor must be the next_cursor of the previous page of this
 const jobCursors = tokenCodec(Type.Tuple([Type.String(), wholeNumber(0), keyText()]), CURSOR_RULE);
 const queueCursors = tokenCodec(Type.Tuple([keyText()]), CURSOR_RULE);
 
-export const formatJobCursor = (state: string, cursor: JobCursor): string =>
-  jobCursors.format([state, cursor.revision, cursor.after as Key]);
+type Listing = Pick<JobPageQuery, "queue" | "state">;
+const nameOf = ({ queue, state }: Listing): string => `${queue}/${state}`;
 
-export function parseJobCursor(state: string, text: string): JobCursor {
-  const [listed, at, after] = jobCursors.parse(text);
-  if (listed !== state) throw invalidRequest(CURSOR_RULE);
+export const formatJobCursor = (listing: Listing, cursor: JobCursor): string =>
+  jobCursors.format([nameOf(listing), cursor.revision, cursor.after as Key]);
+
+export function parseJobCursor(listing: Listing, text: string): JobCursor {
+  const [name, at, after] = jobCursors.parse(text);
+  if (name !== nameOf(listing)) throw invalidRequest(CURSOR_RULE);
   return { revision: revision(at), after };
 }
 

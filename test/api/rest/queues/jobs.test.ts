@@ -209,9 +209,13 @@ describe("reading", () => {
   });
 
   test("ends a page at its size", async () => {
-    const { add, list } = queueApi();
+    const { add, call, list } = queueApi();
     for (const _ of times(5)) await add("x".repeat(1_000_000));
     const { items, next_cursor } = await list();
+    for (const other of ["queue=other", "queue=q&state=dead"])
+      expect(await call("GET", `jobs?${other}&cursor=${next_cursor}`)).toMatchObject({
+        status: 400,
+      });
     expect([items.length, (await list(`&cursor=${next_cursor}`)).items.length]).toEqual([4, 1]);
   });
 

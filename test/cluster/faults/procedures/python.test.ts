@@ -132,6 +132,20 @@ print(json.dumps(call("GET", f"/v1/jobs?queue=tasks&id={ids[0]}")["items"][0]["e
 );
 
 pythonTest(
+  "a worker fails a job whose result cannot be sent, and continues",
+  `
+results = [float("nan"), time.time_ns() | 1, b"bytes", "\\udc80", list(range(400000))]
+ids = [call("POST", "/v1/jobs", {"queue": "pages", "value": at})["id"] for at in range(5)]
+process = lambda at: "good" if at == "last" else results[at]
+threading.Thread(target=work_pages, args=(process,), daemon=True).start()
+last = read_page("last")
+jobs = [call("GET", f"/v1/jobs?queue=pages&id={one}")["items"][0] for one in ids]
+print(json.dumps([last, [job["attempts"] > 0 for job in jobs]]))`,
+  ["good", [true, true, true, true, true]],
+  1,
+);
+
+pythonTest(
   "a producer gets the result of a second attempt, the error of a dead letter, and a cancel",
   `
 def outcome(end):
