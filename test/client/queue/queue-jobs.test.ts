@@ -222,6 +222,23 @@ describe("get, reschedule and cancel", () => {
   );
 
   test(
+    "in a transaction queue the jobs in the order of the calls that add them",
+    on(async ({ client, queue }) => {
+      await queue.add("old", { id: "a" });
+      await client.transact(async (tx) => {
+        const own = tx.queue("q");
+        await own.cancel("a");
+        await own.add(1);
+        await own.add(2, { id: "a" });
+        // `once` needs a second read, and the last call adds nothing.
+        const once = { id: "b", once: true };
+        await Promise.all([own.add(3, once), own.add(4), own.add(5, { id: "a" })]);
+      });
+      expect((await queue.page()).items.map(({ value }) => value)).toEqual([1, 2, 3, 4]);
+    }),
+  );
+
+  test(
     "in a transaction fold several calls on one job into one operation",
     on(async ({ client, queue }) => {
       await queue.addMany(jobs(3, { priority: 2 }));
