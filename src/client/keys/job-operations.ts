@@ -68,10 +68,13 @@ export const jobAccess = (queue: string, id: string, isWrite = false): Access =>
 
 /**
  * The node chooses the keys of a new job, so these stand for them. They order the adds to a queue
- * among themselves, and with the calls on its prefixes.
+ * among themselves, and with the calls on its prefixes. With a unique `name`, they do only the
+ * latter.
  */
-export const tailAccesses = (queue: string): Access[] =>
-  (["jobs", "ready", "delayed"] as const).map((folder) => keyAccess(queueKey(queue, folder), true));
+export const tailAccesses = (queue: string, name = ""): Access[] =>
+  TAIL_FOLDERS.map((folder) => keyAccess(queueKey(queue, folder, name), true));
+
+const TAIL_FOLDERS = ["jobs", "ready", "delayed"] as const;
 
 export function jobOperationAccesses(name: string, operation: unknown): Access[] {
   const { id, queue } = Object(operation);

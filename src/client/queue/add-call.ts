@@ -65,11 +65,12 @@ export type AddWrite = (
 export class AddCall {
   /** The jobs to send. Of several with one ID, that is only the first. */
   readonly jobs: readonly EncodedJob[];
+  /** Unique to the call and its repeats. */
+  readonly seed: string;
   /** The ID of each given job, if there are several. */
   private readonly ids: readonly string[] = [];
   /** The results of the first `jobs`. */
   private readonly results: AddResult[] = [];
-  private readonly seed: string;
   private readonly bytesMax: number = 0;
   private jobsMax: number;
   private repeated: Repeated | null;

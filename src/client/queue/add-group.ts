@@ -7,6 +7,9 @@
  *     add(D, { signal })        a second group, whose line follows the first with `after`
  *     add(E), add(F), later     a third group, which gathers calls until those two have finished
  *
+ * No add may fail only because others are slow. So a group waits for the earlier ones for at most
+ * half of its timeout, and none waits for a call that needs several writes, which has no limit.
+ *
  * The receipt of a call in a shared write is that write's key and an index. A node accepts it only
  * with the key of a session, which is the same for all accounts. So without a session, and after a
  * refusal, each call sends a write of its own.
@@ -85,7 +88,7 @@ export class AddGroup {
   private readonly options: CallOptions;
   private readonly turn: Turn;
   private readonly tail: readonly Access[];
-  /** The accesses of `turn`: the tail, and the jobs that have IDs. */
+  /** What `turn` waits for: the tail, and then the jobs that have IDs. */
   private readonly accesses: Access[];
   private readonly ids = new Set<string>();
   private bytes = 0;
@@ -102,11 +105,14 @@ export class AddGroup {
     this.options = { signal: options.signal, timeoutMs: options.timeoutMs };
     this.bytesMax = writeBytesMax(queue);
     this.tail = tailAccesses(queue.name);
-    this.accesses = [...this.tail];
+    const { fitsOneWrite } = call;
+    // Later calls find the turn by the accesses with which it enters.
+    this.accesses = fitsOneWrite ? [...this.tail] : tailAccesses(queue.name, call.seed);
     this.turn = order.enter(this.accesses, this.options);
+    this.replaceTail(this.tail);
     for (const job of call.jobs) this.include(job);
     // A repeat may get a cached result, which would not prove that the earlier lines were executed.
-    if (!call.isRepeat && call.fitsOneWrite) this.turn.measureLine = () => this.measureLine();
+    if (!call.isRepeat && fitsOneWrite) this.turn.measureLine = () => this.measureLine();
     if (loneJobOf(call) === null) return;
     const groups = openGroups.get(order) ?? new Map<string, AddGroup>();
     openGroups.set(order, groups.set(queue.name, this));
@@ -169,6 +175,10 @@ export class AddGroup {
     this.order.extend(this.turn, access);
   }
 
+  private replaceTail(tail: readonly Access[]): void {
+    this.accesses.splice(0, tail.length, ...tail);
+  }
+
   private close(): void {
     const groups = openGroups.get(this.order);
     if (groups?.get(this.queue.name) === this) groups.delete(this.queue.name);
@@ -198,18 +208,36 @@ export class AddGroup {
   /** Waits for the earlier calls, closes the group, and returns the options of its write. */
   private async waitForTurn(): Promise<CallOptions> {
     const { options, order, turn } = this;
-    const waited = order.waitToSend(turn);
+    const waited = this.waitToSend();
     const isReleased = waited === true || (await waited);
     this.close();
     const hasUsedTime = waited !== true || this.first.validating !== null;
     return hasUsedTime ? order.optionsAfterWait(turn, isReleased, options) : options;
   }
 
+  /** Like `Order.waitToSend`, but stops waiting for other adds after half of the timeout. */
+  private waitToSend(): true | Promise<boolean> {
+    const { first, order, queue, turn } = this;
+    const { deadline } = turn;
+    const halfwayAtMs = (deadline.startedAtMs + deadline.endsAtMs) / 2;
+    const firstHalf = { ...deadline, endsAtMs: halfwayAtMs };
+    const waited = order.waitToSend(turn, firstHalf);
+    if (waited === true) return true;
+    return waited.then((isReleased) => {
+      // A suspension of the process extends the deadline of a wait.
+      const extendedMs = deadline.endsAtMs + firstHalf.endsAtMs - halfwayAtMs;
+      deadline.endsAtMs = Math.min(extendedMs, deadline.endsAtMsMax);
+      if (isReleased || deadline.signal?.aborted) return isReleased;
+      this.replaceTail(tailAccesses(queue.name, first.call.seed));
+      return order.waitToSend(turn);
+    });
+  }
+
   /** Leaves the chain, in which only one write has a place, and waits for all earlier calls. */
   private async leaveChain(): Promise<void> {
     const { options, order, turn } = this;
     turn.measureLine = null;
-    order.optionsAfterWait(turn, await order.waitToSend(turn), options);
+    order.optionsAfterWait(turn, await this.waitToSend(), options);
   }
 
   /** An explicit `timeoutMs` limits the whole call, and the client's default each write. */

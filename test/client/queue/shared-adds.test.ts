@@ -133,6 +133,50 @@ test("a late call keeps its own timeout while it waits for an earlier one", () =
   expect(results.map(({ added }) => added === true)).toEqual([false, false, true]);
 });
 
+test("an add passes a slow one after half of its timeout, but not a call on its job", () => {
+  using stage = setUp();
+  const { host, queue } = stage.producer({
+    batching: false,
+    intercept: (body, send) => (body.includes("slow") ? host.sleep(900).then(send) : null),
+  });
+  const results = stage.all([
+    queue.add("slow", { id: "a" }),
+    queue.add("other", { timeoutMs: 500 }),
+    queue.add("same", { id: "a", timeoutMs: 600 }),
+  ]);
+  expect(results).toMatchObject([{ added: true }, { added: true }, { code: "timeout" }]);
+  expect(stage.drain()).toEqual(["other", "slow"]);
+});
+
+test("an add that passes other adds still follows the deletion of its queue", () => {
+  using stage = setUp();
+  const { client, host, queue } = stage.producer({
+    batching: false,
+    intercept: (body, send) => (body.includes("delete") ? host.sleep(600).then(send) : null),
+  });
+  stage.all([
+    client.txn({ then: [{ delete_prefix: "q/" }] }),
+    queue.add(1, { timeoutMs: 1000 }),
+  ]);
+  expect(stage.drain()).toEqual([1]);
+});
+
+test("an addMany of several writes keeps its turn, but delays no later add", () => {
+  using stage = setUp();
+  const { queue } = stage.producer();
+  stage.cluster.first.disk.syncMsMin = 50;
+  const bulk = range(300).map((value) => ({ value, priority: 5 }));
+  const ended: string[] = [];
+  const [, , , counts] = stage.all([
+    queue.add("first", { priority: 5 }),
+    queue.addMany(bulk).then(() => ended.push("bulk")),
+    queue.add("urgent").then(() => ended.push("urgent")),
+    queue.counts(),
+  ]);
+  expect([ended, counts.ready]).toEqual([["urgent", "bulk"], 302]);
+  expect(stage.drain()).toEqual(["urgent", "first", ...range(300)]);
+});
+
 test("a lost line does not let the later ones overtake it", () => {
   using stage = setUp();
   let isLost = false;
