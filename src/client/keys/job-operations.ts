@@ -52,6 +52,9 @@ export const JOB_OPERATIONS: ReadonlyMap<string, readonly string[]> = new Map([
   ["reschedule_job", [...CHANGE_FIELDS, ...DELAY_FIELDS]],
 ]);
 
+/** Finds one of them in the text of a transaction. */
+export const JOB_OPERATION_JSON = new RegExp(`"(${[...JOB_OPERATIONS.keys()].join("|")})"\\s*:`);
+
 /** Translates the numbers of milliseconds into the durations of the HTTP API. */
 export function withDurations(job: Pick<AddJobOperation, "delayMs" | "onceMs">): object {
   const { delayMs, onceMs, ...rest } = job;

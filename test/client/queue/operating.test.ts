@@ -420,5 +420,7 @@ test("every call reports not_enabled against a node of 0.14.0", () => {
   ];
   const codes = calls.map((call) => stage.settle(call().catch(({ code }) => code)));
   expect(codes).toEqual(calls.map(() => "not_enabled"));
+  const plain = client.txn({ then: [{ set: "cron_job", value: { last_job: 1 } }] });
+  expect(stage.settle(plain.catch(({ code }) => code))).toBe("invalid_request");
   expect(stage.settle(stage.client.count("q/"))).toBe(0);
 });
