@@ -6,16 +6,16 @@
  * there has the priority.
  */
 import { isClientError, type KeyValue } from "../../client/index";
+import { queueKey, splitState } from "../../model/queue/keys";
+import { priorityOf } from "../../model/queue/positions";
+import type { Context } from "./context";
 import {
   asStates,
   type JobState,
   type ReleasedState,
   type ReleasedStates,
   releasedState,
-} from "../../client/queue/restore";
-import { queueKey, splitState } from "../../model/queue/keys";
-import { priorityOf } from "../../model/queue/positions";
-import type { Context } from "./context";
+} from "./restored-jobs";
 
 /** One transaction claims fewer jobs than this. */
 const HEAD_KEYS = 256;

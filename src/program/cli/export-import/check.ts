@@ -1,7 +1,6 @@
 /** Checks the whole input of an import, and finds the jobs in it. */
 import { setImmediate } from "node:timers/promises";
 import { isClientError } from "../../../client/index";
-import { findStates, mayBeState, restoreStates } from "../../../client/queue/restore";
 import { TXN_BYTES_MAX, VALUE_BYTES_MAX } from "../../../model/limits";
 import { createLoadingCheck } from "../../../platform/memory";
 import { collectingGarbage } from "../batches";
@@ -9,6 +8,7 @@ import type { Context } from "../context";
 import { UsageError } from "../exit-codes";
 import { formatKeyCount } from "../format";
 import { createProgress } from "../progress";
+import { findStates, mayBeState, restoreStates } from "../restored-jobs";
 import { RecordFile } from "./record-file";
 import { type ImportRecord, identityOf } from "./records";
 

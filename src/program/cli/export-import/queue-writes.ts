@@ -1,14 +1,14 @@
 /** Plans the writes of a queue's jobs, against the keys that the cluster has for that queue. */
 import type { Txn } from "../../../client/index";
+import { collectingGarbage, inTransactions } from "../batches";
+import type { Context } from "../context";
 import {
   BATCH_JOBS_MAX,
   findStates,
   parseStateKey,
   restoreJob,
   type StoredJobs,
-} from "../../../client/queue/restore";
-import { collectingGarbage, inTransactions } from "../batches";
-import type { Context } from "../context";
+} from "../restored-jobs";
 import type { ImportJob } from "./check";
 import {
   createMarker,

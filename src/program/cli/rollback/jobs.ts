@@ -1,5 +1,8 @@
 /** Decides what a rollback does with the jobs of queues, whose keys it writes together. */
 
+import { sideKey } from "../../../model/queue/keys";
+import { createCollector } from "../../../platform/memory";
+import { collectingGarbage, JOB_GARBAGE_BYTES } from "../batches";
 import {
   findStates,
   mayBeInQueue,
@@ -7,10 +10,7 @@ import {
   type ReleasedStates,
   type RestoredState,
   restoreStates,
-} from "../../../client/queue/restore";
-import { sideKey } from "../../../model/queue/keys";
-import { createCollector } from "../../../platform/memory";
-import { collectingGarbage, JOB_GARBAGE_BYTES } from "../batches";
+} from "../restored-jobs";
 import {
   type Difference,
   isEquivalent,

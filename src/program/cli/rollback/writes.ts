@@ -1,10 +1,10 @@
 /** Turns the plan of a rollback into conditional transactions. */
 import type { Operation, StoredValue } from "../../../client/index";
-import { BATCH_JOBS_MAX } from "../../../client/queue/restore";
 import { TXN_OPERATIONS_MAX } from "../../../model/limits";
 import { createCollector } from "../../../platform/memory";
 import { BATCH_BYTES_MAX, inTransactions, writeEach } from "../batches";
 import type { Context } from "../context";
+import { BATCH_JOBS_MAX } from "../restored-jobs";
 import { type Difference, KeptValue, valueBytes } from "./differences";
 import type { Plan } from "./plan";
 

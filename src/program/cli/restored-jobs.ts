@@ -12,6 +12,7 @@
  *     note, worker      skipped                             left alone
  */
 
+import type { Operation, Txn } from "../../client/keys/txn";
 import { TXN_OPERATIONS_MAX } from "../../model/limits";
 import { parseFailure } from "../../model/queue/failures";
 import {
@@ -25,7 +26,6 @@ import {
   splitState,
 } from "../../model/queue/keys";
 import { firstReadyPosition, isPriority, readyPosition, timeOf } from "../../model/queue/positions";
-import type { Operation, Txn } from "../keys/txn";
 
 /** A job takes up to four operations: a nested transaction, its value, and two state keys. */
 export const BATCH_JOBS_MAX = TXN_OPERATIONS_MAX / 4;
