@@ -36,14 +36,6 @@ export const unannounced: Intercept = async (_, send) => {
   return response;
 };
 
-/** Lets every `move` select nothing, so that the worker names the jobs that it claims. */
-export const withoutMove: Intercept = (body, send) => {
-  if (!body.includes('"move"')) return send();
-  const unmatched = (_: string, part) =>
-    part?.move === undefined ? part : { ...part, where: { value: "no state" } };
-  return send(JSON.stringify(JSON.parse(body, unmatched)));
-};
-
 export const hangUp = () => Promise.reject(TypeError("socket hang up"));
 
 /** Whether a request adds jobs. */

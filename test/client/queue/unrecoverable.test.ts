@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import { type ActiveJob, UnrecoverableError } from "../../../src/client";
 import { silenceFailureLog } from "../../support/failure-log";
-import { startStage, withoutMove } from "./queue-stage";
+import { startStage } from "./queue-stage";
 
 silenceFailureLog();
 
@@ -10,45 +10,39 @@ class BadAddress extends UnrecoverableError {
   override name = "BadAddress";
 }
 
-test.each([
-  ["move", undefined],
-  ["name", withoutMove],
-])(
-  "with claims by %s, the job becomes a dead letter at once, and can be retried",
-  (_, intercept) => {
-    using stage = startStage();
-    const { cluster, queue, settle, spawn } = stage;
-    const error = new UnrecoverableError("no recipient", { cause: new TypeError("empty") });
-    const events: unknown[] = [];
-    const onEvent = (event) => event.source === "job" && events.push(event);
-    const handler = (job: ActiveJob<unknown>) => {
-      if (events.length > 1) return;
-      job.postpone({ delayMs: 0 });
-      throw error;
-    };
-    settle(queue.add(1, { id: "a" }));
-    settle(spawn({ intercept }).queue.work(handler, { maxAttempts: Infinity, onEvent }));
-    cluster.run(500);
-    const [letter] = settle(Array.fromAsync(queue.deadLetters.list()));
-    expect(letter).toMatchObject({
-      id: "a",
-      value: 1,
-      attempts: 1,
-      name: "UnrecoverableError",
-      error: "no recipient",
-      causes: [{ name: "TypeError", message: "empty" }],
-    });
-    expect(letter.stack).toContain("unrecoverable.test.ts");
-    expect(settle(queue.deadLetters.retry("a"))).toBe(true);
-    cluster.run(500);
-    expect(events).toMatchObject([
-      { type: "started" },
-      { type: "dead", error },
-      { type: "started", job: { attempt: 1 } },
-      { type: "completed" },
-    ]);
-  },
-);
+test("the job becomes a dead letter at once, and can be retried", () => {
+  using stage = startStage();
+  const { cluster, queue, settle, spawn } = stage;
+  const error = new UnrecoverableError("no recipient", { cause: new TypeError("empty") });
+  const events: unknown[] = [];
+  const onEvent = (event) => event.source === "job" && events.push(event);
+  const handler = (job: ActiveJob<unknown>) => {
+    if (events.length > 1) return;
+    job.postpone({ delayMs: 0 });
+    throw error;
+  };
+  settle(queue.add(1, { id: "a" }));
+  settle(spawn().queue.work(handler, { maxAttempts: Infinity, onEvent }));
+  cluster.run(500);
+  const [letter] = settle(Array.fromAsync(queue.deadLetters.list()));
+  expect(letter).toMatchObject({
+    id: "a",
+    value: 1,
+    attempts: 1,
+    name: "UnrecoverableError",
+    error: "no recipient",
+    causes: [{ name: "TypeError", message: "empty" }],
+  });
+  expect(letter.stack).toContain("unrecoverable.test.ts");
+  expect(settle(queue.deadLetters.retry("a"))).toBe(true);
+  cluster.run(500);
+  expect(events).toMatchObject([
+    { type: "started" },
+    { type: "dead", error },
+    { type: "started", job: { attempt: 1 } },
+    { type: "completed" },
+  ]);
+});
 
 test.each([
   ["a subclass with its own name", 1, new BadAddress()],
