@@ -154,10 +154,7 @@ test("an add that passes other adds still follows the deletion of its queue", ()
     batching: false,
     intercept: (body, send) => (body.includes("delete") ? host.sleep(600).then(send) : null),
   });
-  stage.all([
-    client.txn({ then: [{ delete_prefix: "q/" }] }),
-    queue.add(1, { timeoutMs: 1000 }),
-  ]);
+  stage.all([client.txn({ then: [{ delete_prefix: "q/" }] }), queue.add(1, { timeoutMs: 1000 })]);
   expect(stage.drain()).toEqual([1]);
 });
 
