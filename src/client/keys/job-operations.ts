@@ -52,6 +52,9 @@ export const JOB_OPERATIONS: ReadonlyMap<string, readonly string[]> = new Map([
   ["reschedule_job", [...CHANGE_FIELDS, ...DELAY_FIELDS]],
 ]);
 
+/** Finds one of them in the text of a transaction. */
+export const JOB_OPERATION_JSON = new RegExp(`"(${[...JOB_OPERATIONS.keys()].join("|")})"\\s*:`);
+
 /** Translates the numbers of milliseconds into the durations of the HTTP API. */
 export function withDurations(job: Pick<AddJobOperation, "delayMs" | "onceMs">): object {
   const { delayMs, onceMs, ...rest } = job;
@@ -68,10 +71,13 @@ export const jobAccess = (queue: string, id: string, isWrite = false): Access =>
 
 /**
  * The node chooses the keys of a new job, so these stand for them. They order the adds to a queue
- * among themselves, and with the calls on its prefixes.
+ * among themselves, and with the calls on its prefixes. With a unique `name`, they do only the
+ * latter.
  */
-export const tailAccesses = (queue: string): Access[] =>
-  (["jobs", "ready", "delayed"] as const).map((folder) => keyAccess(queueKey(queue, folder), true));
+export const tailAccesses = (queue: string, name = ""): Access[] =>
+  TAIL_FOLDERS.map((folder) => keyAccess(queueKey(queue, folder, name), true));
+
+const TAIL_FOLDERS = ["jobs", "ready", "delayed"] as const;
 
 export function jobOperationAccesses(name: string, operation: unknown): Access[] {
   const { id, queue } = Object(operation);
