@@ -291,7 +291,8 @@ test("an account lists only its queues, and adds without an ID by the right to w
   await post("auth/enable");
   const page = await call("GET", "queues?limit=1", undefined, reader);
   expect(page).toMatchObject({ items: [{ queue: "a" }], next_cursor: null });
-  expect((await call("GET", "queues", undefined, writer)).items).toEqual([]);
+  expect(await call("GET", "queues", undefined, writer)).toMatchObject({ status: 403 });
+  expect(await call("GET", "queues?prefix=b", undefined, reader)).toMatchObject({ status: 403 });
   expect(await call("POST", "jobs", { queue: "a", value: 1 }, writer)).toMatchObject({
     added: true,
   });
