@@ -45,7 +45,7 @@ test("logs invalid keys, failing listeners and dead jobs, without values", async
     'balsa: job "q": job "one" is dead: "a bug"',
     'balsa: job "typed": job "two" is dead: a value does not fit the schema',
   ]);
-  expect(lines[1]).toContain("failure-log.test.ts");
+  expect(lines[1]).toContain("failure-log.slow.test.ts");
   expect(lines.join()).not.toContain("secret");
 });
 
