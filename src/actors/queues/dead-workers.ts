@@ -1,6 +1,6 @@
 /**
  * Knows which dead workers of one queue still have claims, which are called *orphans*. It searches
- * the claims once, and is then told of each worker that may have died.
+ * the claims once, and is then notified of each worker that may have died.
  */
 import { JOBS_PER_REQUEST_MAX } from "../../model/job-operations";
 import type { Claim } from "../../model/queue/requests";

@@ -1,7 +1,7 @@
 /**
  * The workers that wait for one queue on this node, and the rule for waking them.
  *
- * A wake only tells a worker to send a request, so a needless one is harmless. None is lost for
+ * A wake only makes a worker send a request, so a needless one is harmless. None is lost for
  * good, because the rule looks at the state and not at events: *while a claim would find a job, as
  * many free slots have a turn as there are jobs.* A worker's turn starts with its wake, and ends
  * with a claim or after `TURN_MS`. With two new jobs and the idle workers A, B and C:

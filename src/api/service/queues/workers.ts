@@ -301,7 +301,7 @@ class WorkerSteps {
     }
   }
 
-  /** A job that nobody receives would cost its TTL and an attempt. */
+  /** A job in an unread response would cost its TTL and an attempt. */
   get #isDisconnected(): boolean {
     return this.caller.options.connection?.signal.aborted === true;
   }
