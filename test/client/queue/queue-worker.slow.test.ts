@@ -139,9 +139,14 @@ describe("at a full quota", () => {
   /** Fills the quota with jobs, and starts a worker whose failures are final. */
   function drain(stage: ReturnType<typeof startStage>, fails: (value: number) => boolean) {
     const { queue, settle, spawn } = stage;
-    expect(() => {
-      for (const value of range(1000)) settle(queue.add(value));
-    }).toThrow("quota");
+    // Few writes, so that jobs fill the quota instead of cached results.
+    let added = 0;
+    for (const size of [16, 4, 1]) {
+      expect(() => {
+        for (; added < 1000; added += size)
+          settle(queue.addMany(range(size).map((at) => ({ value: added + at }))));
+      }).toThrow("quota");
+    }
     const { ready } = settle(queue.counts());
     const handler = ({ value }: Job<number>) => {
       if (fails(value)) throw new Error("x".repeat(2000));
@@ -158,7 +163,7 @@ describe("at a full quota", () => {
   });
 
   test("dead letters that have used up the reserve can be retried", () => {
-    using stage = startStage(undefined, { quotaBytes: 40_000 });
+    using stage = startStage(undefined, { quotaBytes: 100_000 });
     const { cluster, queue, settle } = stage;
     let isBroken = true;
     drain(stage, () => isBroken);
