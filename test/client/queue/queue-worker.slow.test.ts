@@ -1,6 +1,9 @@
 /** Workers with blocking handlers, low limits, deployments and canceled jobs. */
+
 import { describe, expect, test } from "bun:test";
 import type { ClientEvent, Job } from "../../../src/client";
+import { addJob } from "../../store/kv/queue/queue-state";
+import { proposed } from "../../support/awaited";
 import { type Intercept, isClaim, startStage } from "./queue-stage";
 
 const EMPTY = { ready: 0, delayed: 0, active: 0, dead: 0 };
@@ -139,14 +142,18 @@ describe("at a full quota", () => {
   /** Fills the quota with jobs, and starts a worker whose failures are final. */
   function drain(stage: ReturnType<typeof startStage>, fails: (value: number) => boolean) {
     const { queue, settle, spawn } = stage;
-    // Few writes, so that jobs fill the quota instead of cached results.
-    let added = 0;
-    for (const size of [16, 4, 1]) {
-      expect(() => {
-        for (; added < 1000; added += size)
-          settle(queue.addMany(range(size).map((at) => ({ value: added + at }))));
-      }).toThrow("quota");
-    }
+    // These adds have no idempotency key, so that jobs fill the quota instead of cached results.
+    const add = (value) => {
+      const job = addJob(`${value}`.padStart(32, "0"), {
+        value: { kind: "json", json: `${value}` },
+      });
+      const jobs = { wallMs: 0, writesNotes: true, stateKeys: [], revision: 0 };
+      const txn = { compares: [], success: [job], failure: [], jobs };
+      return proposed(stage.cluster.first, { op: "txn", idempotencyKey: null, ...txn });
+    };
+    expect(() => {
+      for (const value of range(1000)) settle(add(value));
+    }).toThrow("quota");
     const { ready } = settle(queue.counts());
     const handler = ({ value }: Job<number>) => {
       if (fails(value)) throw new Error("x".repeat(2000));
@@ -157,13 +164,13 @@ describe("at a full quota", () => {
   }
 
   test("a dead letter that must be shortened does not delay the other jobs", () => {
-    using stage = startStage(undefined, { quotaBytes: 20_000 });
+    using stage = startStage(undefined, { quotaBytes: 40_000 });
     const count = drain(stage, (value) => value % 8 === 7);
     expect(stage.settle(stage.queue.counts())).toEqual({ ...EMPTY, dead: count >> 3 });
   });
 
   test("dead letters that have used up the reserve can be retried", () => {
-    using stage = startStage(undefined, { quotaBytes: 100_000 });
+    using stage = startStage(undefined, { quotaBytes: 40_000 });
     const { cluster, queue, settle } = stage;
     let isBroken = true;
     drain(stage, () => isBroken);

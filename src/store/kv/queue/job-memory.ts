@@ -8,6 +8,7 @@ import {
   type JobOperation,
   onlyDeletesJob,
 } from "../../../model/job-operations";
+import type { Operation } from "../../../model/txn";
 import { valueBytes } from "../../../model/txn-summary";
 import { addWritesNote } from "./job-applier";
 
@@ -47,7 +48,7 @@ export function estimateJobOperation(operation: JobOperation, costs: JobCosts): 
         Math.min(operation.max, JOBS_CLAIMED_MAX) * moveBytes + (operation.ttlMs > 0 ? keyBytes : 0)
       );
     case "changeJob":
-      return moveBytes + noteBytes;
+      return (costs.scope === "data" && isRetry(operation) ? 0 : moveBytes) + noteBytes;
     case "endJob": {
       const { details, outcome } = operation;
       const detailsBytes = details === null ? 0 : valueBytes(details);
@@ -57,6 +58,10 @@ export function estimateJobOperation(operation: JobOperation, costs: JobCosts): 
     }
   }
 }
+
+/** Whether an operation restarts a dead letter, which is larger than the state that replaces it. */
+export const isRetry = (operation: Operation): boolean =>
+  operation.op === "changeJob" && operation.ifState === "dead";
 
 /** Whether an operation writes a note, unless its context forbids that. */
 export function writesNote(operation: JobOperation): boolean {
