@@ -134,3 +134,17 @@ test("an error that exceeds the request limit is shortened", () => {
   const letters = stage.settle(Array.fromAsync(stage.queue.deadLetters.list()));
   expect(letters.map(({ error }) => error.slice(0, 3))).toEqual(Array(5).fill("xxx"));
 });
+
+test("a worker whose lease is lost during its first request joins again", () => {
+  using stage = setUp();
+  let requests = 0;
+  const revokeLease = async () => {
+    const [{ lease }] = await Array.fromAsync(stage.client.list({ prefix: "q/workers/" }));
+    await stage.client.leases.revoke(lease);
+  };
+  stage.add(1);
+  stage.work((body, send) =>
+    body.includes('"work":') && requests++ === 0 ? revokeLease().then(() => send()) : null,
+  );
+  stage.until(() => stage.events.includes("completed"));
+});
