@@ -324,6 +324,10 @@ async function operate(target: Target, round: number): Promise<void> {
   // With the lowered bounds, concurrent writes could evict the session.
   const { session } = await call("POST /v1/sessions");
   await call("PUT /v1/kv/{round}", "a", { headers: { "idempotency-key": `${session}.0.1` } });
+  const shared = { headers: { "idempotency-key": `${session}.0.2` } };
+  const add = { add: "round-shared", jobs: [{ value: 1 }, { value: 2 }] };
+  await call("POST /v1/jobs/batch", add, shared);
+  await call("POST /v1/jobs/batch", { ...add, jobs: [{ value: 2 }], index: 1 }, shared);
   await call("POST /v1/cluster/upgrade/finish");
   await call("POST /v1/auth/disable");
   await call("POST /v1/auth/enable");
