@@ -38,7 +38,7 @@ async function repair(operator: Operator, client: Client): Promise<string[]> {
   const steps = section("../../CHANGELOG.md#Repair a restored queue");
   const logged: string[] = [];
   const log = (line: string) => logged.push(line);
-  await runCode(client, steps.block("client.transact"), { console: { log } });
+  await runCode(client, steps.block("client.deletePrefix"), { console: { log } });
   await operator.run(steps.command("balsa export"));
   return logged;
 }
