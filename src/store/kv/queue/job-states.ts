@@ -44,8 +44,14 @@ export const jsonOf = (item: ItemFields | null, bytesMax = RECORD_BYTES_MAX): st
     : readUtf8(item.bytes, item.valueStart, item.valueEnd);
 
 /** Returns the members of a JSON object. Any other value has none that a queue uses. */
-export const membersOf = (json: string | null): Readonly<Record<string, unknown>> =>
-  Object(JSON.parse(json ?? "null"));
+export function membersOf(json: string | null): Readonly<Record<string, unknown>> {
+  try {
+    return Object(JSON.parse(json ?? "null"));
+  } catch {
+    // Only corrupt memory holds invalid JSON. The node's own checks detect and report that.
+    return {};
+  }
+}
 
 /** Parses a key of a folder. Returns null if the key or its value has another form. */
 export function parseState(

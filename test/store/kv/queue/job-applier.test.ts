@@ -7,6 +7,7 @@ import {
   JOBS_SKIPPED_MAX,
 } from "../../../../src/model/job-operations";
 import { text } from "../applied-log";
+import { memoryOf } from "../memory-of";
 import { addJob, claimJobs, NOW_MS, queueState, workerId } from "./queue-state";
 
 const times = (length) => Array.from({ length }, (_, at) => at);
@@ -193,4 +194,13 @@ test("every operation decodes to itself", () => {
   const jobs = { wallMs: NOW_MS, writesNotes: false, stateKeys: ["q/dead/c", null], revision: 3 };
   const command = { op: "txn", idempotencyKey: "k", compares: [], success, failure: [], jobs };
   expect(decodeCommand(encodeCommand(command))).toEqual(command);
+});
+
+test("a claim skips a state that corrupt memory has made invalid JSON", () => {
+  const { ids, kv, keys, run } = queueState();
+  run([addJob("a"), addJob("b")]);
+  const { bytes, end } = memoryOf(kv, keys("q/ready")[0]);
+  bytes[end - 1] ^= 16;
+  run([claimJobs(1)]);
+  expect(ids("active")).toEqual(["b"]);
 });
