@@ -1,4 +1,5 @@
 /** Checks that nodes with corrupted memory detect it and stop serving. */
+import { decodePeerMessage } from "../../../src/codec/messages";
 import type { CommandResult } from "../../../src/model/command";
 import { FatalError } from "../../../src/model/errors";
 import type { SimulatedCluster } from "../../../src/simulation/cluster/cluster";
@@ -43,6 +44,12 @@ export class WrongCopies {
     onChanged: (node, after, before) => {
       if (this.#sinceMs.has(node) && installs(node, after, before)) this.#sinceMs.delete(node);
     },
+    // A leader repeats a cached result without computing it again.
+    onReceiving: (_node, _from, bytes) => {
+      const message = this.#wrongResults.size > 0 ? decodePeerMessage(bytes) : null;
+      const response = message?.kind === "answer" ? message.response : null;
+      if (response?.type === "proposed" && this.isWrong(response.result)) this.#resetClients();
+    },
     onEvent: () => {
       for (const node of this.#sinceMs.keys()) {
         if (node.isPaused) this.#sinceMs.set(node, this.#cluster.clock.nowMs);
@@ -62,13 +69,15 @@ export class WrongCopies {
    * that result, but the client programs lose their connections before they can act on it.
    */
   excuse(node: SimulatedNode, result: CommandResult): boolean {
-    const { exemptions, globalState, programs } = this.#run;
+    const { exemptions, globalState } = this.#run;
     if (!exemptions.applies("corruptResult", this.has(node))) return false;
     this.#wrongResults.add(resultKey(result));
-    if ([...globalState.leaders.values()].includes(node.id)) {
-      for (const host of programs.network.hosts) host.resetConnections();
-    }
+    if ([...globalState.leaders.values()].includes(node.id)) this.#resetClients();
     return true;
+  }
+
+  #resetClients(): void {
+    for (const host of this.#run.programs.network.hosts) host.resetConnections();
   }
 
   /** Whether a corrupt node has computed this result, and it differs from the right one. */
