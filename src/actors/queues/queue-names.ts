@@ -19,6 +19,8 @@ import { QueueChanges } from "./queue-changes";
 /** The names are dropped if nothing requests them for this long, so that writes pay nothing. */
 const UNUSED_MS = 10 * 60_000;
 const SCAN_SLICE_KEYS = 4_096;
+/** `mayBeInUse` searches five folders. */
+const VERIFY_UNITS = 5;
 
 export interface QueueNamesOptions {
   readonly clock: Clock;
@@ -30,6 +32,8 @@ interface Registry {
   /** It has every queue once the scan is complete, and possibly queues that are gone. */
   readonly names: Set<Key>;
   readonly changes: QueueChanges;
+  /** The number of names after the last time that all were verified. */
+  verifiedCount: number;
   isComplete: boolean;
   cancelScan: () => void;
 }
@@ -74,6 +78,7 @@ export class QueueNames implements Module {
   *select({ after, isReadable, limit, prefix }: QueueRange): Sliced<Key[] | null> {
     if (!this.#registry?.isComplete) return null;
     const { names } = this.#registry;
+    yield* this.#dropUnused(this.#registry);
     const candidates: Key[] = [];
     for (const name of names) {
       const isInRange = name.startsWith(prefix) && (after === null || name > after);
@@ -84,9 +89,20 @@ export class QueueNames implements Module {
     for (const name of yield* sortInSlices(candidates, (one, other) => (one < other ? -1 : 1))) {
       if (!this.#options.projection.queues.mayBeInUse(name)) names.delete(name);
       else if (page.push(name) > limit) break;
-      yield 2;
+      yield VERIFY_UNITS;
     }
     return page;
+  }
+
+  /** A page verifies only its own names, so all are verified whenever their number has doubled. */
+  *#dropUnused(registry: Registry): Sliced<void> {
+    const { names } = registry;
+    if (names.size <= 2 * registry.verifiedCount) return;
+    for (const name of names) {
+      if (!this.#options.projection.queues.mayBeInUse(name)) names.delete(name);
+      yield VERIFY_UNITS;
+    }
+    registry.verifiedCount = names.size;
   }
 
   onEntryApplied(): void {
@@ -121,7 +137,13 @@ export class QueueNames implements Module {
   #scan(): void {
     const { clock, projection } = this.#options;
     const changes = new QueueChanges(projection.changes);
-    const registry: Registry = { names: new Set(), changes, isComplete: false, cancelScan() {} };
+    const registry: Registry = {
+      names: new Set(),
+      changes,
+      verifiedCount: 0,
+      isComplete: false,
+      cancelScan() {},
+    };
     this.#registry = registry;
     registry.cancelScan = runInSlices(clock, SCAN_SLICE_KEYS, this.#matchAll(registry), () => {
       registry.isComplete = true;
