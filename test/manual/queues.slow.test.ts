@@ -157,6 +157,9 @@ test("a webhook follows Retry-After up to an hour, and is not retried after 410"
     date: new Date(balsa.now() + 600_000).toUTCString(),
     endless: "9".repeat(400),
     invalid: "soon",
+    fraction: "25.5",
+    past: new Date(0).toUTCString(),
+    negative: "-1",
   };
   const fetch = async (url: string) =>
     url === "gone"
@@ -170,7 +173,8 @@ test("a webhook follows Retry-After up to an hour, and is not retried after 410"
   await balsa.advance(100);
   const jobs = await Promise.all(ids.map((id) => queue.get(id)));
   const delays = jobs.map(({ dueAtMs }) => Math.ceil((dueAtMs - balsa.now()) / 10_000) * 10);
-  expect(delays.slice(0, 4)).toEqual([120, 600, 3_600, 10]);
+  expect(delays.slice(0, -1)).toEqual([120, 600, 3_600, 10, 30, 10, 10]);
+  expect(jobs.map(({ attempts }) => attempts)).toEqual(ids.map(() => 1));
   expect(jobs.at(-1)).toMatchObject({ state: "dead", attempts: 1, error: "HTTP 410" });
 });
 
@@ -187,21 +191,57 @@ test("only the retries with a matching error are promoted", async () => {
   expect((await queue.get("full")).state).toBe("delayed");
 });
 
-test("the metrics count attempts, and show the backlog of a paused queue", async () => {
+test("the metrics count attempts, failures and durations", async () => {
   const scope = {
     console: { error: () => {} },
-    Date: { now: () => balsa.now() },
     sendMail: (to: string) => balsa.sleep(200).then(() => sendMail(to)),
   };
-  const readMetrics = await run("queues/operating", "queue metrics", scope, "readMetrics");
-  const queue = client.queue("mail");
-  await queue.addMany([{ value: "ann" }, { value: "bob" }]);
+  const totals = await run("queues/operating", "queue metrics", scope, "totals");
+  await client.queue("mail").addMany([{ value: "ann" }, { value: "bob" }]);
   await balsa.advance(600);
-  await queue.pause();
-  await queue.add("eve");
-  await balsa.advance(5_000);
-  const { durationMs, oldestAgeMs, ...others } = await readMetrics();
-  const counts = { ...EMPTY, ready: 1, delayed: 1 };
-  expect(others).toEqual({ ...counts, attempts: 2, failures: 1, isPaused: true, workers: 1 });
-  expect([Math.round(durationMs / 100), Math.round(oldestAgeMs / 1_000)]).toEqual([4, 5]);
+  expect([totals.attempts, totals.failures, Math.round(totals.durationMs / 100)]).toEqual([
+    2, 1, 4,
+  ]);
+});
+
+test("a mail that hangs fails at the time limit", async () => {
+  await run("queues", "time limit", { sendMail: () => new Promise(() => {}) });
+  const { id } = await client.queue("mail").add("ann");
+  await balsa.advance(30_500);
+  expect(await client.queue("mail").get(id)).toMatchObject({ name: "TimeoutError" });
+});
+
+test("two processes turn each dead letter into one job, also if its ID is used again", async () => {
+  const queue = client.queue<string>("mail");
+  await queue.work((job) => sendMail(job.value), { maxAttempts: 1 });
+  await run("queues/retries", "dead letter sweep");
+  await run("queues/retries", "dead letter sweep");
+  for (const to of ["bob", "bobby"]) {
+    await queue.add(to, { id: "a" });
+    await balsa.advance(11_000);
+  }
+  const bounces = await Array.fromAsync(client.queue("bounces").list(), ({ value }) => value);
+  expect(bounces).toEqual(["bob", "bobby"].map((to) => ({ to, error: "refused" })));
+  expect(await queue.counts()).toEqual(EMPTY);
+});
+
+test("a pipeline merges each document once, although its steps are repeated", async () => {
+  const listPages = (url: string) => url.match(/\w/g) ?? [];
+  const convertPage = (input: string) => balsa.sleep(input === "b" ? 500 : 0).then(() => input);
+  await run("queues/pipelines", "pipeline", { convertPage, listPages });
+  const documents = { "x/1": "abc", x: "d", empty: "" };
+  // The repeats come while a page is missing, and after the merge.
+  for (const waitMs of [200, 1_000, 1_000]) {
+    for (const [id, url] of Object.entries(documents)) {
+      await client.queue("queues/splits").add(url, { id });
+    }
+    await balsa.advance(waitMs);
+  }
+  const items = await Array.fromAsync(client.list({ prefix: "documents/" }));
+  expect(items.map(({ key, value, version }) => [key, value, version])).toEqual([
+    ["documents/empty", "", 1],
+    ["documents/x", "d", 1],
+    ["documents/x%2F1", "a\nb\nc", 1],
+  ]);
+  expect(await client.count("texts/")).toBe(0);
 });

@@ -51,3 +51,16 @@ export function exampleOf(path: string, name: string): string {
   if (code === undefined) throw new Error(`${path} has no example "${name}"`);
   return code;
 }
+
+/** The TypeScript examples of the README and the manual, each with the line of its fence. */
+export function allExamples(): readonly { page: string; line: number; code: string }[] {
+  const pages = ["README.md", ...new Bun.Glob("{docs,examples}/**/*.md").scanSync(projectRoot)];
+  return pages.flatMap((page) => {
+    const text = readPage(page);
+    return [...text.matchAll(/^ *```(?:ts|typescript)\b.*\n([\s\S]*?)^ *```/gm)].map((match) => ({
+      page,
+      line: text.slice(0, match.index).split("\n").length,
+      code: match[1] ?? "",
+    }));
+  });
+}

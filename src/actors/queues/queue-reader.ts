@@ -2,17 +2,20 @@
 import { andThen, type Sliced } from "../../base/sliced";
 import { RequestError, timedOut } from "../../model/errors";
 import type { AddJob, ChangeJob, JobContext } from "../../model/job-operations";
+import { LABELED_QUEUES_MAX, mergeSummary, type QueueSummary } from "../../model/queue/gauges";
 import type { QueuePage, QueueRange } from "../../model/queue/requests";
 import type { Done, RequestContext, RequestOf, ResponseOf } from "../../model/request";
+import { THIS_NODE } from "../../model/shares";
 import type { Key } from "../../model/types";
 import { findClaims } from "../../store/kv/queue/claim-reads";
 import { findJob, findJobPage, findState, type Located } from "../../store/kv/queue/job-reads";
-import { findQueuePage } from "../../store/kv/queue/queue-reads";
-import { QueueView } from "../../store/kv/queue/queue-view";
+import { findQueuePage, summarizeQueue } from "../../store/kv/queue/queue-reads";
+import { QueueView, type WallTimes } from "../../store/kv/queue/queue-view";
 import type { ReadView } from "../../store/kv/read-view";
 import type { Reads } from "../requests/reads";
 import type { Clock } from "../runtime/clock";
 import type { Found } from "../state/read-runner";
+import type { RevisionTimes } from "../state/revision-times";
 import type { Describe, StateReader } from "../state/state-reader";
 import type { QueueNames } from "./queue-names";
 
@@ -21,23 +24,30 @@ export interface QueueReaderOptions {
   readonly queueNames: Pick<QueueNames, "select" | "whenKnown">;
   readonly reader: Pick<StateReader, "read" | "readBetweenEntries">;
   readonly reads: Pick<Reads, "awaitApplied">;
+  readonly revisionTimes: Pick<RevisionTimes, "wallMsOf" | "wallMsSince">;
 }
 
 const LINEARIZABLE = { consistency: "linearizable" } as const;
+const STALE = { consistency: "stale" } as const;
 
 export class QueueReader {
   constructor(private readonly options: QueueReaderOptions) {}
 
   job(request: RequestOf<"job">, context: RequestContext, done: Done<ResponseOf<"job">>): void {
     this.options.reader.read(request, context, done, (view, describe) => {
-      const queue = new QueueView(view, request.queue, request.revision ?? view.revision);
+      const queue = new QueueView(
+        view,
+        request.queue,
+        this.#times,
+        request.revision ?? view.revision,
+      );
       return andThen(findJob(queue, request), (job) => toFound(job, describe));
     });
   }
 
   jobs(request: RequestOf<"jobs">, context: RequestContext, done: Done<ResponseOf<"jobs">>): void {
     this.options.reader.read(LINEARIZABLE, context, done, (view, describe) =>
-      andThen(findJobPage(new QueueView(view, request.queue), request), (page) =>
+      andThen(findJobPage(new QueueView(view, request.queue, this.#times), request), (page) =>
         toFound(page, describe),
       ),
     );
@@ -53,7 +63,7 @@ export class QueueReader {
     if ("queue" in request) {
       const options = { countsOnly, omitsEmpty: false, hasMore: false };
       reader.read(LINEARIZABLE, context, done, (view, describe) => {
-        const page = findQueuePage(view, [request.queue], { ...options, wallMs: this.#wallMs });
+        const page = findQueuePage(view, [request.queue], { ...options, times: this.#times });
         return andThen(page, (found) => toFound(found, describe));
       });
       return;
@@ -66,6 +76,29 @@ export class QueueReader {
         andThen(this.#findRange(view, request, countsOnly), (page) =>
           page === null ? NOTHING : toFound(page, describe),
         ),
+      );
+    });
+  }
+
+  /** Reads this node's own state, because monitoring must work without a quorum. */
+  summaries(
+    { isReadable = () => false }: RequestOf<"queueSummaries">,
+    { timeoutMs }: RequestContext,
+    done: Done<ResponseOf<"queueSummaries">>,
+  ): void {
+    const { clock, queueNames, reader } = this.options;
+    const dueMs = clock.nowMs() + timeoutMs;
+    const respond: Done<ResponseOf<"queueSummaries"> | null> = (result) =>
+      done(result ?? timedOut("this node could not read all queues in time", null));
+    queueNames.whenKnown(timeoutMs, (error) => {
+      if (error !== null) return done(error);
+      // The result is small, so the unread responses of the caller need not delay it.
+      const context = { requester: THIS_NODE, timeoutMs: Math.max(1, dueMs - clock.nowMs()) };
+      reader.read(STALE, context, respond, (view) =>
+        andThen(this.#summarizeAll(view, isReadable, dueMs), (result) => ({
+          ...NOTHING,
+          load: () => result,
+        })),
       );
     });
   }
@@ -92,10 +125,11 @@ export class QueueReader {
     context: RequestContext,
     done: Done<Pick<JobContext, "revision" | "stateKeys">>,
   ): void {
-    this.options.reader.read({ consistency: "stale" }, context, done, function* (view) {
+    const times = this.#times;
+    this.options.reader.read(STALE, context, done, function* (view) {
       const stateKeys: (Key | null)[] = [];
       for (const { id, queue } of jobs) {
-        stateKeys.push((yield* findState(new QueueView(view, queue), id))?.key ?? null);
+        stateKeys.push((yield* findState(new QueueView(view, queue, times), id))?.key ?? null);
         yield 1;
       }
       return { ...NOTHING, load: () => ({ stateKeys, revision: view.revision }) };
@@ -110,7 +144,7 @@ export class QueueReader {
     const names = yield* this.options.queueNames.select(range);
     if (names === null) return null;
     const options = {
-      wallMs: this.#wallMs,
+      times: this.#times,
       countsOnly,
       omitsEmpty: true,
       hasMore: names.length > range.limit,
@@ -118,10 +152,46 @@ export class QueueReader {
     return yield* findQueuePage(view, names.slice(0, range.limit), options);
   }
 
+  *#summarizeAll(
+    view: ReadView,
+    isReadable: (queue: Key) => boolean,
+    dueMs: number,
+  ): Sliced<ResponseOf<"queueSummaries"> | null> {
+    const times = this.#times;
+    const names = yield* this.options.queueNames.select(ALL_QUEUES);
+    if (names === null) return null;
+    const queues: QueueSummary[] = [];
+    let others: QueueSummary | null = null;
+    for (const name of names) {
+      if (this.options.clock.nowMs() > dueMs) return null;
+      const summary = yield* summarizeQueue(new QueueView(view, name, times));
+      if (summary === null) continue;
+      if (queues.length < LABELED_QUEUES_MAX && isReadable(name)) queues.push(summary);
+      else others = mergeSummary(others, summary);
+    }
+    return { queues: others === null ? queues : [...queues, others], wallMs: times.nowMs };
+  }
+
+  get #times(): WallTimes {
+    const { revisionTimes } = this.options;
+    return {
+      nowMs: this.#wallMs,
+      of: (revision) => revisionTimes.wallMsOf(revision),
+      since: (revision) => revisionTimes.wallMsSince(revision),
+    };
+  }
+
   get #wallMs(): number {
     return Math.floor(this.options.clock.wallMs());
   }
 }
+
+const ALL_QUEUES: QueueRange = {
+  prefix: "" as Key,
+  after: null,
+  limit: Number.POSITIVE_INFINITY,
+  isReadable: () => true,
+};
 
 const NOTHING: Found<null> = { byteLength: 0, itemCount: 0, load: () => null };
 

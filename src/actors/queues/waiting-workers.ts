@@ -178,7 +178,7 @@ export class WaitingWorkers {
       if (work === "suspects" && queues.holdsSuspect(this.#queue, waiter.worker)) continue;
       const slots = this.#silent.has(waiter) ? 0 : freeSlots;
       this.turns.set(waiter, { slots, endsAtMs: nowMs + TURN_MS });
-      this.#wakeInTurn(waiter, "jobs");
+      this.#wakeInTurn(waiter, work);
       unserved -= slots;
       if (unserved <= 0) return;
     }

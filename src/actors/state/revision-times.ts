@@ -98,6 +98,11 @@ export class RevisionTimes implements Module {
     return span !== undefined && span.first <= revision ? span.wallMs : null;
   }
 
+  /** Like `wallMsOf`, but a revision without a time gets that of the next one that has any. */
+  wallMsSince(revision: Revision): number | null {
+    return this.#spans[this.#countSpans(({ last }) => last < revision)]?.wallMs ?? null;
+  }
+
   /**
    * Returns the time of an entry that has no known revision, or null if an outage of unknown length
    * may lie between it and the nearest known time. `termStartMs` returns the cluster time at which

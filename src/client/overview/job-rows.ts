@@ -2,6 +2,7 @@
 
 import { queueKey } from "../../model/queue/keys";
 import type { Client } from "../client";
+import type { CallOptions } from "../http/call";
 import type { KeyValue } from "../model/responses";
 import { checkedId, type JobPageOptions } from "../queue/options";
 import { type JobStatus, readJob, readJobPage, toJobStatus } from "../queue/reads";
@@ -33,7 +34,8 @@ export async function findJob(
   client: Client,
   name: string,
   id: string,
+  options: CallOptions = {},
 ): Promise<JobStatus | CompletedJob | null> {
-  const job = await readJob(client.queue(name).ref, { id: checkedId(id) }, {});
+  const job = await readJob(client.queue(name).ref, { id: checkedId(id) }, options);
   return job && (job.state === "completed" ? (toJobResult(job) as CompletedJob) : toJobStatus(job));
 }

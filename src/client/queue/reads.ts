@@ -77,6 +77,8 @@ export interface QueueStatus {
   readonly workers: readonly WorkerStatus[];
   /** The wall time at which the oldest waiting job was added or became due, or null if none has. */
   readonly waitingSinceMs: number | null;
+  /** The wall time at which the oldest job of a live worker was claimed, or null if none runs. */
+  readonly runningSinceMs: number | null;
 }
 
 /** Returns a job in any state, including a completed one that is kept. It takes no turn. */
@@ -182,6 +184,7 @@ export const toQueueStatus = (queue: QueueAnswer): QueueStatus => ({
   isPaused: queue.paused,
   workers: (queue.workers ?? []).map(({ alive, ...worker }) => ({ ...worker, isAlive: alive })),
   waitingSinceMs: queue.waiting_since_ms,
+  runningSinceMs: queue.running_since_ms ?? null,
 });
 
 export const withoutUndefined = (fields: object): object =>

@@ -12,12 +12,14 @@ import {
   type ReconnectOptions,
   readWithReconnect,
 } from "../streams/event-stream";
+import type { SuspectPermit } from "./suspect-permit";
 
 /** What the queues of a client use of it. */
 export interface QueueClient {
   readonly calls: Calls;
   readonly keyCalls: KeyCalls;
   readonly lease: (options: LeaseOptions) => Promise<Lease>;
+  readonly suspectPermit: SuspectPermit;
 }
 type LeaseOptions = CallOptions & EventOptions & { readonly ttlMs?: number | undefined };
 

@@ -59,6 +59,9 @@ export const sideKey = <Text extends string>(queue: Text, kind: SideKind, rest: 
 /** Returns the text that the side keys of one kind contain, in a queue of any name. */
 export const sideFolder = (kind: SideKind): string => sideKey<string>("", kind, "");
 
+export const runKey = <Text extends string>(queue: Text, token: number, id: string): Text =>
+  sideKey(queue, "run", `${token}/${id}`);
+
 export const pausedKey = <Text extends string>(queue: Text): Text =>
   queueKey(queue, "workers", "~/paused");
 

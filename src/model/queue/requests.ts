@@ -17,6 +17,9 @@ export const QUEUE_ITEMS_DEFAULT = 100;
 /** The most workers that are listed for one queue. A page of queues ends at this many too. */
 export const WORKERS_LISTED_MAX = 10_000;
 
+/** The start of an attempt is shown once it has run this long. */
+export const SLOW_ATTEMPT_MS = 5_000;
+
 /** Where a worker runs, as far as it has published that. */
 export interface WorkerProcess {
   readonly host?: string;
@@ -41,6 +44,8 @@ export interface QueuedJob extends WorkerProcess {
   readonly failure: Failure | null;
   /** The JSON of a running attempt's start time and progress. */
   readonly run: string | null;
+  /** When a running attempt was claimed, if that was at least `SLOW_ATTEMPT_MS` ago. */
+  readonly claimedAtMs: number | null;
 }
 
 /** A completed job that is kept. */
@@ -101,8 +106,16 @@ export interface QueueInfo {
   readonly isPaused: boolean;
   readonly counts: Readonly<Record<StateFolder, number>>;
   readonly waitingSinceMs: number | null;
-  /** `orphaned` counts the claims of dead workers. It is null with `countsOnly`. */
-  readonly claims: { readonly orphaned: number; readonly workers: readonly WorkerInfo[] } | null;
+  /** It is null with `countsOnly`. */
+  readonly claims: QueueClaims | null;
+}
+
+export interface QueueClaims {
+  /** The number of claims of dead workers. */
+  readonly orphaned: number;
+  /** When the oldest claim of a live worker was made. */
+  readonly runningSinceMs: number | null;
+  readonly workers: readonly WorkerInfo[];
 }
 
 /** Selects the queues that have jobs, workers or a pause, in the order of their names. */
@@ -158,6 +171,8 @@ export interface WorkerClaims {
   /** The other claims, or null if there are as many as the worker expects. */
   readonly held: readonly Omit<Attempt, "attempt">[] | null;
   readonly hasWork: boolean;
+  /** Whether the next job is a suspect, which only a claim with `takesSuspect` gets. */
+  readonly isSuspectNext: boolean;
 }
 
 export interface RetryPolicy {
@@ -226,7 +241,7 @@ export interface WorkRequest extends Omit<ClaimJobs, "op" | "ttlMs">, Pick<Claim
 /** Why a worker should send a request. `claims` means that they have changed up to `revision`. */
 export interface Wake {
   readonly kind: "wake";
-  readonly reason: "jobs" | "orphans" | "claims";
+  readonly reason: "jobs" | "suspects" | "orphans" | "claims";
   readonly revision: Revision;
 }
 

@@ -15,13 +15,13 @@ import {
 } from "node:fs";
 import { connect } from "node:net";
 import { join } from "node:path";
-import { createClient, UnrecoverableError } from "../../../src/client";
+import { createClient, type Queue } from "../../../src/client";
 import { firstReadyPosition } from "../../../src/model/queue/positions";
 import { CertificateFolder } from "../../../src/program/cli/certs/folder";
 import { COMMIT_FILE, VERSION } from "../../../src/program/process/version";
 import { projectRoot } from "../../architecture/source";
 import { EVENT_MS_MAX } from "../../support/timeouts";
-import { type Cluster, withCluster } from "../harness/cluster";
+import { type Cluster, STEADY_LEADER, withCluster } from "../harness/cluster";
 import { balsa } from "../harness/command";
 import { eventually, pause } from "../harness/deadline";
 import { NamedNodes } from "../harness/named-nodes";
@@ -52,32 +52,17 @@ const RAISED_BY = {
   deletedFiles: ["BalsaDataFilesDeleted"],
   damagedDisk: ["BalsaNodeReplacedItself"],
   otherBuild: ["BalsaVersionsDiffer"],
-  neglectedQueue: ["BalsaQueueStalled", "BalsaQueueDeadLetters"],
+  neglectedQueue: [
+    "BalsaQueueStalled",
+    "BalsaQueueJobHung",
+    "BalsaQueueOrphanedJobs",
+    "BalsaQueueDeadLetters",
+  ],
 } as const;
 const ALERTS = Object.values(RAISED_BY).flat();
 
 const LONG_ELECTIONS = ["--election-timeout", "3s"];
 const scrape = ({ nodes }: Cluster) => Prometheus.scraping(nodes.map(({ apiPort }) => apiPort));
-
-/** Serves the last output of `balsa queue list --prometheus`, as a textfile collector does. */
-function exportQueueGauges(cluster: Cluster) {
-  let text = "";
-  const headers = { "content-type": "text/plain; version=0.0.4" };
-  const server = Bun.serve({
-    hostname: "127.0.0.1",
-    port: 0,
-    fetch: () => new Response(text, { headers }),
-  });
-  return {
-    port: server.port,
-    async refresh() {
-      const { code, out } = await balsa(cluster.nodes, ["queue", "list", "--prometheus"]);
-      expect(code).toBe(0);
-      text = out;
-    },
-    [Symbol.asyncDispose]: () => server.stop(true),
-  };
-}
 
 /** Checks that the alerts are quiet, fire after `cause`, and clear after `cure`. */
 async function expectAlerts(
@@ -159,10 +144,7 @@ describe.skipIf(!hasPrometheus)("Prometheus", () => {
     withCluster({ flags: backups }, async (cluster) => {
       await using _load = lightLoad(cluster);
       await balsa(cluster.nodes, ["queue", "add", "mail", "ann"]);
-      await using gauges = exportQueueGauges(cluster);
-      await gauges.refresh();
-      const ports = [...cluster.nodes.map(({ apiPort }) => apiPort), gauges.port];
-      await using prometheus = await Prometheus.scraping(ports);
+      await using prometheus = await scrape(cluster);
       const { panels }: { panels: { targets?: { expr: string }[] }[] } = JSON.parse(
         readMonitoringFile("grafana.json"),
       );
@@ -194,30 +176,74 @@ describe.skipIf(!hasPrometheus)("Prometheus", () => {
       });
     }));
 
-  test("alerts on a stalled queue and on dead letters, whatever the queue's name", () =>
-    withCluster({ size: 1 }, async (cluster) => {
-      await using gauges = exportQueueGauges(cluster);
-      await using prometheus = await Prometheus.scraping([gauges.port]);
-      const client = createClient({ endpoints: [`127.0.0.1:${cluster.node(1).apiPort}`] });
-      const queue = client.queue('a"b\\c\nd');
+  test("alerts on queues through a failover, and names only those that it may read", () =>
+    withCluster({ flags: STEADY_LEADER }, async (cluster) => {
+      const endpoints = cluster.nodes.map(({ apiPort }) => `127.0.0.1:${apiPort}`);
+      const account = { username: "metrics", password: "a password" };
+      const named = 'a"b\\c\nd';
+      const open = createClient({ endpoints });
+      await open.accounts.add({ name: "metrics", password: account.password, read: [`${named}/`] });
+      const { token } = (await open.accounts.enable()).administrator;
+      const client = createClient({ endpoints, token, timeoutMs: 60_000, onEvent: () => {} });
+      const queues = [named, "secret"].map((name) => client.queue(name));
+      // No job of this test can run for ten minutes.
+      const editRules = (rules: string) => rules.replace(/(running_job_age.*) > 600/, "$1 > 3");
+      const ports = cluster.nodes.map(({ apiPort }) => apiPort);
+      await using prometheus = await Prometheus.scraping(ports, {
+        account,
+        editRules,
+        window: "20s",
+      });
+      const queueAlerts = async () =>
+        (await prometheus.alerts())
+          .filter(({ labels, state }) => labels.alertname.includes("Queue") && state === "firing")
+          .map(({ activeAt, labels }) => `${labels.alertname} ${labels.queue} ${activeAt}`)
+          .sort();
+
+      async function neglect({ name }: Queue) {
+        const post = async (path: string, body: object) => {
+          const headers = { authorization: `Bearer ${token}` };
+          const init = { method: "POST", headers, body: JSON.stringify(body) };
+          return (await fetch(`http://${endpoints[0]}/v1/${path}`, init)).json();
+        };
+        const claim = async (id: string, ttl: string) => {
+          await client.queue(name).add(1, { id });
+          return (await post("jobs/claim", { queue: name, ttl })).job.claim;
+        };
+        await post("jobs/fail", { claim: await claim("dead", "1h"), error: "no", dead: true });
+        await claim("hung", "1h");
+        await claim("orphan", "1s");
+        const anHourAgo = firstReadyPosition(0, Date.now() - 3_600_000);
+        await client.set(`${name}/jobs/old`, 2);
+        await client.set(`${name}/ready/${anHourAgo}/old`, { attempts: 0 });
+      }
+
       await expectAlerts(prometheus, RAISED_BY.neglectedQueue, {
-        async cause() {
-          await queue.add(1, { id: "fails" });
-          const fail = () => Promise.reject(new UnrecoverableError("no address"));
-          const worker = await queue.work(fail, { onEvent: () => {} });
-          await queue.result("fails");
-          await worker.close();
-          const anHourAgo = firstReadyPosition(0, Date.now() - 3_600_000);
-          await client.set(`${queue.name}/jobs/old`, 2);
-          await client.set(`${queue.name}/ready/${anHourAgo}/old`, { attempts: 0 });
-          await gauges.refresh();
-        },
+        cause: () => Promise.all(queues.map(neglect)),
         async cure() {
-          const [{ metric }] = await prometheus.query("balsa_queue_paused");
-          expect(metric.queue).toBe(queue.name);
-          await balsa(cluster.nodes, ["queue", "pause", queue.name]);
-          await balsa(cluster.nodes, ["queue", "remove", queue.name, "--all"]);
-          await gauges.refresh();
+          const before = await eventually("an alert of each kind", EVENT_MS_MAX, async () => {
+            const alerts = await queueAlerts();
+            return alerts.length === 8 ? alerts : null;
+          });
+          const names = await prometheus.query("balsa_queue_paused");
+          expect(new Set(names.map(({ metric }) => metric.queue))).toEqual(
+            new Set([named, undefined]),
+          );
+
+          const [{ metric }] = names;
+          await cluster.nodes[endpoints.indexOf(metric.instance)].kill();
+          await eventually("the old leader's series to expire", EVENT_MS_MAX, async () => {
+            await pause(250);
+            const old = `last_over_time(balsa_queue_paused{instance="${metric.instance}"}[20s])`;
+            return (await prometheus.query(old)).length === 0 || null;
+          });
+          await pause(1_000);
+          expect(await queueAlerts()).toEqual(before);
+
+          for (const queue of queues) {
+            await queue.pause();
+            for (const id of ["dead", "hung", "orphan"]) await queue.cancel(id);
+          }
         },
       });
     }));

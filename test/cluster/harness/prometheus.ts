@@ -19,20 +19,27 @@ export const readMonitoringFile = (name: string): string =>
   readFileSync(join(projectRoot, "deploy/monitoring", name), "utf8");
 
 /** The shipped rules with shorter waits and windows. Expressions and thresholds are unchanged. */
-const shortenedRules = (): string =>
+const shortenedRules = (window: string): string =>
   readMonitoringFile("alerts.yaml")
     .replaceAll(/\bfor: \d+[smh]/g, "for: 1s")
-    .replaceAll(/\[\d+[smhd]\]/g, `[${WINDOW}]`)
-    .replaceAll(/\boffset \d+[smh]/g, `offset ${WINDOW}`);
+    .replaceAll(/\[\d+[smhd]\]/g, `[${window}]`)
+    .replaceAll(/\boffset \d+[smh]/g, `offset ${window}`);
 
 export interface Series {
   readonly metric: Readonly<Record<string, string>>;
   readonly value: readonly [time: number, value: string];
 }
 
+interface Options {
+  readonly window?: string;
+  readonly editRules?: (rules: string) => string;
+  readonly account?: { readonly username: string; readonly password: string };
+}
+
 interface Alert {
+  readonly activeAt: string;
   readonly state: "pending" | "firing";
-  readonly labels: { readonly alertname: string };
+  readonly labels: { readonly alertname: string; readonly queue?: string };
   readonly annotations: { readonly summary: string };
 }
 
@@ -41,14 +48,17 @@ export class Prometheus {
   readonly #address = `127.0.0.1:${freePort()}`;
   readonly #child: Bun.Subprocess;
 
-  private constructor(ports: readonly number[]) {
+  private constructor(ports: readonly number[], options: Options) {
+    const { account, editRules = (rules) => rules, window = WINDOW } = options;
     this.setTargets(ports);
     const config = {
       global: { scrape_interval: "1s", evaluation_interval: "500ms" },
       rule_files: ["alerts.yaml"],
-      scrape_configs: [{ job_name: JOB, file_sd_configs: [{ files: ["targets.json"] }] }],
+      scrape_configs: [
+        { job_name: JOB, basic_auth: account, file_sd_configs: [{ files: ["targets.json"] }] },
+      ],
     };
-    writeFileSync(join(this.#folder, "alerts.yaml"), shortenedRules());
+    writeFileSync(join(this.#folder, "alerts.yaml"), editRules(shortenedRules(window)));
     writeFileSync(join(this.#folder, "config.yaml"), JSON.stringify(config));
     const flags = [
       "--config.file=config.yaml",
@@ -60,8 +70,8 @@ export class Prometheus {
   }
 
   /** Starts Prometheus and waits until it has scraped every port. */
-  static async scraping(ports: readonly number[]): Promise<Prometheus> {
-    const prometheus = new Prometheus(ports);
+  static async scraping(ports: readonly number[], options: Options = {}): Promise<Prometheus> {
+    const prometheus = new Prometheus(ports, options);
     try {
       await eventually("the first scrapes", EVENT_MS_MAX, async () => {
         await pause(POLL_MS);
@@ -85,6 +95,10 @@ export class Prometheus {
   async query(expression: string): Promise<readonly Series[]> {
     const path = `query?query=${encodeURIComponent(expression)}`;
     return (await this.#get<{ result: readonly Series[] }>(path)).result;
+  }
+
+  async alerts(): Promise<readonly Alert[]> {
+    return (await this.#get<{ alerts: readonly Alert[] }>("alerts")).alerts;
   }
 
   /** Waits until all these alerts have fired, and returns their summaries. */
@@ -115,7 +129,7 @@ export class Prometheus {
   async #waitForAlerts(what: string, awaited: (alerts: readonly Alert[]) => readonly string[]) {
     await eventually(what, EVENT_MS_MAX, async () => {
       await pause(POLL_MS);
-      const names = awaited((await this.#get<{ alerts: readonly Alert[] }>("alerts")).alerts);
+      const names = awaited(await this.alerts());
       if (names.length > 0) throw new Error(names.join(", "));
       return true;
     });

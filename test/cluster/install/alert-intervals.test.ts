@@ -26,6 +26,17 @@ const gauge =
   (healthy: number | null, troubled: number | null): Series =>
   (seconds) =>
     seconds < TROUBLE_AT ? healthy : troubled;
+/** A gauge of the leader, which changes every three minutes. Each election takes 40 s. */
+const throughFailovers = (name: string, labels: string, healthy: number, troubled: number) =>
+  Object.fromEntries(
+    ["a", "b"].map((instance, at) => {
+      const leads = (seconds: number) =>
+        Math.floor(seconds / 180) % 2 === at && seconds % 180 >= 40;
+      const series: Series = (seconds) =>
+        leads(seconds) ? gauge(healthy, troubled)(seconds) : null;
+      return [`${name}{instance="${instance}",${labels}}`, series];
+    }),
+  );
 const counter =
   (healthyPerSecond: number, troubledPerSecond: number): Series =>
   (seconds) =>
@@ -90,13 +101,15 @@ const SERIES: Readonly<Record<string, Readonly<Record<string, Series>>>> = {
     'balsa_build_info{instance="b",version="2"}': gauge(null, 1),
   },
   BalsaQueueStalled: {
-    'balsa_queue_oldest_job_age_seconds{queue="mail"}': gauge(30, 700),
+    ...throughFailovers("balsa_queue_oldest_job_age_seconds", 'queue="mail"', 30, 700),
     'balsa_queue_paused{queue="mail"}': always(0),
     'balsa_queue_oldest_job_age_seconds{queue="paused"}': always(700),
     'balsa_queue_paused{queue="paused"}': always(1),
   },
+  BalsaQueueJobHung: throughFailovers("balsa_queue_oldest_running_job_age_seconds", "", 30, 700),
+  BalsaQueueOrphanedJobs: throughFailovers("balsa_queue_orphaned_jobs", "", 0, 1),
   BalsaQueueDeadLetters: {
-    'balsa_queue_jobs{queue="mail",state="dead"}': gauge(0, 1),
+    ...throughFailovers("balsa_queue_jobs", 'queue="mail",state="dead"', 0, 1),
     'balsa_queue_jobs{queue="mail",state="ready"}': always(50),
   },
 };

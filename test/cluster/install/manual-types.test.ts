@@ -1,6 +1,6 @@
 /**
  * Compiles every TypeScript example of the manual, and `schema-types.ts`, under `strict` against
- * the packed packages.
+ * the packed packages. Node must also be able to load each example.
  */
 import { afterAll, expect, test } from "bun:test";
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
@@ -8,7 +8,7 @@ import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { devDependencies } from "../../../package.json";
 import { projectRoot } from "../../architecture/source";
-import { readPage } from "../../support/markdown";
+import { allExamples, readPage } from "../../support/markdown";
 import { pack, packClient, run } from "./without-bun";
 
 const app = mkdtempSync(join(tmpdir(), "balsa-manual-"));
@@ -31,7 +31,9 @@ declare const createClient: typeof import("@balsa/client").createClient;
 declare const expect: typeof import("vitest").expect;
 declare const sim: import("balsa/simulation").Simulation;
 declare const startBalsa: typeof import("balsa/testing").startBalsa;
+declare function convertPage(input: string, signal: AbortSignal): Promise<string>;
 declare function deliver(event: object, signal: AbortSignal): Promise<void>;
+declare function listPages(url: string, signal: AbortSignal): Promise<string[]>;
 declare function makeReport(signal: AbortSignal): Promise<string>;
 declare function runJobs(token: number, signal: AbortSignal): Promise<void>;
 declare function sendMail(to: string, options: { signal: AbortSignal }): Promise<void>;
@@ -44,18 +46,26 @@ function write(file: string, text: string): void {
   writeFileSync(join(app, file), text);
 }
 
-/** Returns a module for each example, padded so that errors have the page's line numbers. */
-function examplesIn(page: string) {
-  const text = readPage(page);
-  return [...text.matchAll(/^ *```(?:ts|typescript)\b.*\n([\s\S]*?)^ *```/gm)].map((match) => {
-    const line = text.slice(0, match.index).split("\n").length;
-    return { file: `${page}/${line}.ts`, code: `${"\n".repeat(line)}${match[1]}export {};\n` };
-  });
-}
+/** Each module is padded, so that errors have the page's line numbers. */
+const examples = allExamples().map(({ code, line, page }) => ({
+  file: `${page}/${line}.ts`,
+  code: `${"\n".repeat(line)}${code}export {};\n`,
+}));
 
-test("every TypeScript example of the manual and the README compiles", async () => {
-  const pages = ["README.md", ...new Bun.Glob("{docs,examples}/**/*.md").scanSync(projectRoot)];
-  const examples = pages.flatMap(examplesIn);
+/**
+ * Node parses and links all modules of a program before it runs the first. That one throws, so no
+ * example runs, and any other error is a refusal.
+ */
+const LOADER = `
+import { writeFileSync } from "node:fs";
+for (const [at, file] of process.argv.slice(2).entries()) {
+  const stop = "data:text/javascript,throw 'linked'//" + at;
+  writeFileSync(at + ".mjs", [stop, "./" + file].map((url) => "import " + JSON.stringify(url)).join(";"));
+  await import("./" + at + ".mjs").catch((error) => error === "linked" || console.log(file, error.message));
+}
+`;
+
+test("every TypeScript example of the manual and the README compiles, and loads in Node", async () => {
   expect(examples.length).toBeGreaterThan(40);
   for (const { code, file } of examples) write(file, code);
   write(
@@ -67,7 +77,7 @@ test("every TypeScript example of the manual and the README compiles", async () 
   write("package.json", '{"private":true,"type":"module"}');
   const compilerOptions = {
     ...{ strict: true, module: "nodenext", target: "esnext", types: ["bun-types"] },
-    ...{ noEmit: true, skipLibCheck: true },
+    ...{ noEmit: true, skipLibCheck: true, allowImportingTsExtensions: true },
   };
   const files = ["context.d.ts", "schema-types.ts", ...examples.map(({ file }) => file)];
   write("tsconfig.json", JSON.stringify({ compilerOptions, files }));
@@ -83,4 +93,7 @@ test("every TypeScript example of the manual and the README compiles", async () 
     ...packages,
   );
   expect(await run(app, join(projectRoot, "node_modules/.bin/tsc"), "-p", ".")).toBe("");
+  write("load.mjs", LOADER);
+  const forNode = examples.filter(({ code }) => !/ from "bun[:"]/.test(code));
+  expect(await run(app, "node", "load.mjs", ...forNode.map(({ file }) => file))).toBe("");
 });

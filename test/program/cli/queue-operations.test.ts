@@ -1,6 +1,7 @@
 /** The subcommands of `balsa queue` that operate a queue beside its workers. */
 import { expect, test } from "bun:test";
 import { createClient, UnrecoverableError } from "../../../src/client";
+import { EXIT } from "../../../src/program/cli/exit-codes";
 import { TestCli } from "./command-line";
 
 const HOUR_MS = 3_600_000;
@@ -70,6 +71,31 @@ test("jobs shows each state with its details, and escapes their text", async () 
     { id: "hangs", host: "web", started_at_ms: expect.any(Number), progress: { rows: "7\x9b" } },
   ]);
   expect((await run("jobs", "--state", "failed")).code).toBe(2);
+});
+
+test("get shows a job in any state without waiting, and a kept one", async () => {
+  const { json, run, work } = setUp();
+  for (const id of ["fails", "hangs", "done"]) await run("add", "1", "--id", id);
+  await work(3, ({ id }) => {
+    if (id === "fails") throw new Error("HTTP 500\x1b");
+    return id === "done" ? { sent: "\x9b" } : new Promise(() => {});
+  });
+  const get = async (id: string) => {
+    const { code, out } = await run("get", id);
+    expect([code, PRINTABLE.test(out)]).toEqual([0, true]);
+    return out;
+  };
+  expect(await get("fails")).toMatch(
+    /^fails\n +state: delayed\n +attempts: 1\n +due: in .*HTTP 500/s,
+  );
+  expect(await get("hangs")).toMatch(/state: active\n.*host: web:7\n.*value: "1"\n$/s);
+  expect(await get("done")).toMatch(/state: completed\n.*result: \{"sent":"\\u009b"\}\n$/s);
+  expect((await json("get", "done")).out).toMatchObject({ id: "done", result: { sent: "\x9b" } });
+  expect(await run("get", "unknown")).toMatchObject({
+    code: EXIT.notFound,
+    out: "",
+    err: expect.stringContaining("mail has no job with the ID unknown"),
+  });
 });
 
 test("cancel and promote change only the jobs that they apply to", async () => {

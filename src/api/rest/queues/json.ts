@@ -52,7 +52,7 @@ function queuedMembers(job: QueuedJob): string {
     [state === "ready" ? "ready_at_ms" : "due_at_ms"]: positionMs ?? undefined,
     host,
     pid,
-    started_at_ms: numberOrNone(run.fields.startedAtMs),
+    started_at_ms: numberOrNone(run.fields.startedAtMs) ?? job.claimedAtMs ?? undefined,
     ...error,
     failed_at_ms: failedAtMs,
   };
@@ -79,7 +79,7 @@ export function queueJson({ claims, counts, isPaused, queue, waitingSinceMs }: Q
     alive: isAlive,
     ...rest,
   }));
-  const details = claims && workers && { orphaned: claims.orphaned, workers };
+  const details = claims && workers && { ...claims, workers };
   return responseJson(QueueAnswer, {
     queue: displayKey(queue),
     paused: isPaused,
@@ -115,7 +115,7 @@ export const endedMembers = ({ delayMs, resultError, state }: Ended): string =>
 
 /** Serializes the response to a worker's request incrementally. */
 export function* workJson(response: QueueResponses["work"]): Generator<string> {
-  const { ended, held, isAlive, jobs, recovered, revision } = response;
+  const { ended, held, isAlive, isSuspectNext, jobs, recovered, revision } = response;
   const states = ended.map((one) => `"${one?.state ?? "lost"}"`);
   yield `{"revision":${revision},"alive":${isAlive},"ended":[${states}],"jobs":[`;
   for (const [at, job] of jobs.entries()) {
@@ -123,7 +123,7 @@ export function* workJson(response: QueueResponses["work"]): Generator<string> {
     yield `${at > 0 ? "," : ""}{${attemptMembers(job)},${valueMembers(job.value)}${suspect}}`;
   }
   const list = (name: string, items: readonly string[]) => `,"${name}":[${items}]`;
-  yield "]";
+  yield isSuspectNext ? '],"suspect_next":true' : "]";
   if (held !== null)
     yield list(
       "held",

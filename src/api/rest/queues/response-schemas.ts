@@ -48,7 +48,7 @@ export const JobAnswer = named("JobAnswer", "A job. Only the fields of its state
   ready_at_ms: optionalCount("The wall time since which a ready job has waited."),
   due_at_ms: optionalCount("The wall time from which a delayed job may run."),
   ...processFields,
-  started_at_ms: optionalCount("When an active job started, if its worker has published that."),
+  started_at_ms: optionalCount("When an active job started. It can be absent for the first 5 s."),
   progress: Type.Optional(Type.Unknown({ description: "What the running attempt has reported." })),
   error: optionalText("The message of the last failure."),
   ...errorNames,
@@ -85,6 +85,9 @@ export const QueueAnswer = named(
     ),
     waiting_since_ms: OrNull(
       describedCount("The wall time since which the oldest due job has waited."),
+    ),
+    running_since_ms: Type.Optional(
+      OrNull(describedCount("The wall time at which the oldest job of a live worker was claimed.")),
     ),
   },
 );
@@ -152,13 +155,16 @@ export const WorkAnswer = named("WorkAnswer", "The response to a worker's reques
   alive: Type.Boolean({ description: "False if the worker's key is gone." }),
   ended: Type.Array(OneOf([...ENDED_STATES, "lost"])),
   jobs: Type.Array(WorkJob),
+  suspect_next: Type.Optional(
+    Type.Boolean({ description: "Whether the next job needs a request with `suspect`." }),
+  ),
   held: Type.Optional(Type.Array(responseObject({ id: Type.String(), token: Count }))),
   recovered: Type.Optional(
     Type.Array(responseObject({ id: Type.String(), attempt: Count, state: OneOf(ENDED_STATES) })),
   ),
 });
 export const WakeEvent = named("WakeEvent", "Why a worker should send a request.", {
-  reason: OneOf(["jobs", "orphans", "claims"]),
+  reason: OneOf(["jobs", "suspects", "orphans", "claims"]),
   revision: Count,
 });
 export const ResultEvent = named("ResultEvent", "How an awaited job has ended.", {

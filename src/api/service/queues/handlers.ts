@@ -12,19 +12,24 @@ import {
   type Txn,
 } from "../../../model/txn";
 import { type Key, NO_LEASE } from "../../../model/types";
-import type { Handlers } from "../caller";
+import type { Caller, Handlers } from "../caller";
 import { sessionExpired } from "../rejections";
 import { waitHandlers } from "./waits";
 import { workerHandlers } from "./workers";
 
 const NONE: readonly never[] = [];
 
-const otherHandlers: Handlers<"queues" | "pauseQueue" | "repeatAdd"> = {
+const isReadableBy = (caller: Caller) => (queue: Key) =>
+  caller.checkPermission((account) => mayRead(account, queueSpan(queue))) === null;
+
+const otherHandlers: Handlers<"queues" | "queueSummaries" | "pauseQueue" | "repeatAdd"> = {
   queues(caller, request, timeoutMs) {
-    const isReadable = (queue: Key) =>
-      caller.checkPermission((account) => mayRead(account, queueSpan(queue))) === null;
+    const isReadable = isReadableBy(caller);
     return caller.execute("queue" in request ? request : { ...request, isReadable }, timeoutMs);
   },
+
+  queueSummaries: (caller, request, timeoutMs) =>
+    caller.execute({ ...request, isReadable: isReadableBy(caller) }, timeoutMs),
 
   async pauseQueue(caller, { idempotencyKey, isPaused, queue }, timeoutMs) {
     const resume = {

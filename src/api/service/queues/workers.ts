@@ -56,8 +56,7 @@ export const workerHandlers: Handlers<"claimJob" | "endClaim" | "renewClaim" | "
       const sent = request.endings.length > 0 ? await steps.end(request, claim) : null;
       const recovered = await steps.recover();
       const query = { claim: sent?.hasDroppedClaim ? { ...claim, max: 0 } : claim, known };
-      const { held, isAlive, jobs, release, revision } = await steps.claim(query);
-      return { ended: sent?.ended ?? NONE, recovered, jobs, held, isAlive, revision, release };
+      return { ...(await steps.claim(query)), ended: sent?.ended ?? NONE, recovered };
     });
   },
 

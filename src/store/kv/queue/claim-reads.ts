@@ -8,7 +8,7 @@ import type { KvState } from "../kv-state";
 import type { ReadView } from "../read-view";
 import { findKey, firstEventAfter } from "../reads";
 import type { Located } from "./job-reads";
-import { findClaimKeys, hasWork } from "./job-selection";
+import { findClaimKeys, hasWork, isSuspectNext } from "./job-selection";
 import { type JobState, newestOf, parseState } from "./job-states";
 
 /** The size of a claim in a response, apart from its ID and its value. */
@@ -44,6 +44,7 @@ export function findClaims(
     expiresInMs: Math.max(0, (deadlineMs ?? 0) - view.timeMs),
     held: held?.map(({ id, revision: token }) => ({ id, token })) ?? null,
     hasWork: newer.length === 0 && hasWork(state, query.claim, wallMs),
+    isSuspectNext: isSuspectNext(state, query.claim, wallMs),
   };
   const toJob = (
     { attempts, id, isSuspect, revision: token }: JobState,

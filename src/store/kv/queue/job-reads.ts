@@ -13,15 +13,16 @@
 import type { Sliced } from "../../../base/sliced";
 import { LIST_BYTES_MAX } from "../../../model/limits";
 import { type Failure, parseFailure } from "../../../model/queue/failures";
-import { queueKey, type StateFolder, sideKey } from "../../../model/queue/keys";
+import { queueKey, runKey, type StateFolder, sideKey } from "../../../model/queue/keys";
 import { POSITION, PRIORITY_MAX, readyPosition, timeOf } from "../../../model/queue/positions";
-import type {
-  FoundJob,
-  JobInfo,
-  JobPage,
-  JobPageQuery,
-  JobQuery,
-  QueuedJob,
+import {
+  type FoundJob,
+  type JobInfo,
+  type JobPage,
+  type JobPageQuery,
+  type JobQuery,
+  type QueuedJob,
+  SLOW_ATTEMPT_MS,
 } from "../../../model/queue/requests";
 import { spanOfPrefix } from "../../../model/txn";
 import { type Key, type Revision, revision } from "../../../model/types";
@@ -155,10 +156,9 @@ const locate = (queue: QueueView, key: Key): KeyRange =>
 function describeJob(queue: QueueView, job: JobState, withValue: boolean): Located<QueuedJob> {
   const { attempts, folder, id, key, part, priority } = job;
   const value = withValue ? locate(queue, queueKey(queue.queue, "jobs", id)) : null;
-  const run =
-    folder === "active"
-      ? locate(queue, sideKey(queue.queue, "run", `${job.revision}/${id}`))
-      : null;
+  const run = folder === "active" ? locate(queue, runKey(queue.queue, job.revision, id)) : null;
+  const claimedAtMs = folder === "active" ? queue.claimedAtMs(job) : null;
+  const isSlow = claimedAtMs !== null && queue.times.nowMs - claimedAtMs >= SLOW_ATTEMPT_MS;
   const failure = readFailure(queue, job);
   const fields = {
     id,
@@ -170,6 +170,7 @@ function describeJob(queue: QueueView, job: JobState, withValue: boolean): Locat
     priority,
     positionMs: folder === "ready" || folder === "delayed" ? timeOf(part) : null,
     failure,
+    claimedAtMs: isSlow ? claimedAtMs : null,
     ...(folder === "active" && queue.processOf(part)),
   };
   const textBytes = key.length + (failure === null ? 0 : JSON.stringify(failure).length);

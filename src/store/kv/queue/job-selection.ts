@@ -73,6 +73,13 @@ export function hasSelection(state: KvState, claimant: Claimant, wallMs: number)
   return claimed.length + promoted.length + stray.length > 0;
 }
 
+/** Whether the first job that this worker could take is a suspect. */
+export function isSuspectNext(state: KvState, claim: Claimant, wallMs: number): boolean {
+  const claimant = { queue: claim.queue, worker: claim.worker, takesSuspect: true };
+  const [next] = new Selector(state, claimant, 1, true).select(wallMs).claimed;
+  return next?.isSuspect === true && newestOf(state, pausedKey(claim.queue)) === null;
+}
+
 /** Returns how many jobs a claim may take, and how many claims were read to find that out. */
 function countSlots(
   state: KvState,

@@ -4,6 +4,7 @@
  */
 import type { Sliced } from "../../../base/sliced";
 import { textOfKey } from "../../../model/key";
+import type { QueueSummary } from "../../../model/queue/gauges";
 import {
   isWorkerId,
   pausedKey,
@@ -13,6 +14,7 @@ import {
 } from "../../../model/queue/keys";
 import { timeOf } from "../../../model/queue/positions";
 import {
+  type QueueClaims,
   type QueueInfo,
   type QueuePage,
   WORKERS_LISTED_MAX,
@@ -23,17 +25,19 @@ import type { Key } from "../../../model/types";
 import type { ReadView } from "../read-view";
 import { countKeys } from "../reads";
 import type { Located } from "./job-reads";
-import { isWorkerKey } from "./job-states";
-import { QueueView } from "./queue-view";
+import { isWorkerKey, type JobState } from "./job-states";
+import { QueueView, type WallTimes } from "./queue-view";
 
 /** After this many jobs in a row, the rest of a folder is taken to be jobs too. */
 const SAMPLE_JOBS = { ready: 2, delayed: 2, active: 32, dead: 32 } as const;
 /** The size of a queue and of a worker in a response, apart from their names. */
 const QUEUE_BYTES = 192;
 const WORKER_BYTES = 128;
+/** The searches of the index that even an empty queue takes. */
+const QUEUE_UNITS = 32;
 
 export interface QueuePageOptions {
-  readonly wallMs: number;
+  readonly times: WallTimes;
   readonly countsOnly: boolean;
   /** Whether a queue without jobs, workers and a pause is omitted. */
   readonly omitsEmpty: boolean;
@@ -52,8 +56,8 @@ export function* findQueuePage(
   let read = 0;
   for (const name of names) {
     if (workers >= WORKERS_LISTED_MAX) break;
-    const queue = new QueueView(view, name);
-    const info = yield* readQueue(queue, options);
+    const queue = new QueueView(view, name, options.times);
+    const info = yield* readQueue(queue, options.countsOnly);
     read++;
     if (options.omitsEmpty && (yield* isEmpty(queue, info))) continue;
     queues.push(info);
@@ -64,12 +68,22 @@ export function* findQueuePage(
   return { byteLength: byteLength + workers * WORKER_BYTES, load: () => ({ queues, next }) };
 }
 
+/** Returns null for a queue without jobs, workers and a pause. */
+export function* summarizeQueue(queue: QueueView): Sliced<QueueSummary | null> {
+  const info = yield* readQueue(queue, true);
+  if (yield* isEmpty(queue, info)) return null;
+  const { orphaned, runningSinceMs, workers } = yield* readClaims(queue);
+  const liveWorkers = workers.filter(({ isAlive }) => isAlive).length;
+  return { ...info, name: textOfKey(queue.queue) ?? "", liveWorkers, orphaned, runningSinceMs };
+}
+
 function* isEmpty(queue: QueueView, { counts, isPaused }: QueueInfo): Sliced<boolean> {
   if (isPaused || Object.values(counts).some((count) => count > 0)) return false;
   return (yield* findLiveWorkers(queue, 1)).length === 0;
 }
 
-function* readQueue(queue: QueueView, { countsOnly, wallMs }: QueuePageOptions): Sliced<QueueInfo> {
+function* readQueue(queue: QueueView, countsOnly: boolean): Sliced<QueueInfo> {
+  yield QUEUE_UNITS;
   const counts = {
     ready: yield* countJobs(queue, "ready"),
     delayed: yield* countJobs(queue, "delayed"),
@@ -80,7 +94,7 @@ function* readQueue(queue: QueueView, { countsOnly, wallMs }: QueuePageOptions):
     queue: queue.queue,
     isPaused: queue.item(pausedKey(queue.queue)) !== null,
     counts,
-    waitingSinceMs: yield* findWaitingSince(queue, wallMs),
+    waitingSinceMs: yield* findWaitingSince(queue),
     claims: countsOnly ? null : yield* readClaims(queue),
   };
 }
@@ -111,7 +125,8 @@ function* countJobs(queue: QueueView, folder: StateFolder): Sliced<number> {
 }
 
 /** Returns when the oldest job that waits for a worker was added or became due. */
-function* findWaitingSince(queue: QueueView, wallMs: number): Sliced<number | null> {
+function* findWaitingSince(queue: QueueView): Sliced<number | null> {
+  const { nowMs: wallMs } = queue.times;
   const delayed = yield* findFirstPosition(queue, "delayed", "0");
   let sinceMs = delayed !== null && timeOf(delayed) <= wallMs ? timeOf(delayed) : null;
   let first = yield* findFirstPosition(queue, "ready", "0");
@@ -138,17 +153,19 @@ function* findFirstPosition(
 }
 
 /** Lists the live workers, and the dead ones that still have claims. */
-function* readClaims(queue: QueueView): Sliced<NonNullable<QueueInfo["claims"]>> {
+function* readClaims(queue: QueueView): Sliced<QueueClaims> {
   const alive = yield* findLiveWorkers(queue, WORKERS_LISTED_MAX);
   const workers = new Map(alive.map((id) => [id, { active: 0, isAlive: true }]));
   let orphaned = 0;
+  let oldest: JobState | null = null;
   for (let rest: KeySpan | null = queue.spanOf("active"); rest !== null;) {
     const id: Key | null = yield* findNextClaimant(queue, rest);
     if (id === null) break;
     const claims = spanOfPrefix(queueKey(queue.queue, "active", `${id}/`));
     const active = yield* countKeys(queue.view.state, claims, queue.at);
     const isAlive = queue.item(queueKey(queue.queue, "workers", id)) !== null;
-    if (!isAlive) orphaned += active;
+    if (isAlive) oldest = yield* findOlderClaim(queue, claims, oldest);
+    else orphaned += active;
     if (workers.has(id) || workers.size < WORKERS_LISTED_MAX) workers.set(id, { active, isAlive });
     rest = { key: claims.end, end: rest.end };
   }
@@ -157,7 +174,23 @@ function* readClaims(queue: QueueView): Sliced<NonNullable<QueueInfo["claims"]>>
     listed.push({ id, ...counts, ...queue.processOf(id) });
     yield 1;
   }
-  return { orphaned, workers: listed };
+  return { orphaned, runningSinceMs: oldest && queue.claimedAtMs(oldest), workers: listed };
+}
+
+/** Returns the oldest among `known` and the claims in a span. */
+function* findOlderClaim(
+  queue: QueueView,
+  span: KeySpan,
+  known: JobState | null,
+): Sliced<JobState | null> {
+  let oldest = known;
+  for (const key of queue.keys(span)) {
+    const token = queue.item(key)?.modRevision;
+    const isOlder = token !== undefined && (oldest === null || token < oldest.revision);
+    if (isOlder) oldest = queue.stateAt("active", key) ?? oldest;
+    yield 2;
+  }
+  return oldest;
 }
 
 function* findNextClaimant(queue: QueueView, span: KeySpan): Sliced<Key | null> {

@@ -1,5 +1,11 @@
 /** The keys of one queue at one revision, for the reads in `job-reads.ts` and `queue-reads.ts`. */
-import { queueKey, type StateFolder, sideKey, waitingPrefix } from "../../../model/queue/keys";
+import {
+  queueKey,
+  runKey,
+  type StateFolder,
+  sideKey,
+  waitingPrefix,
+} from "../../../model/queue/keys";
 import type { WorkerProcess } from "../../../model/queue/requests";
 import { type KeySpan, spanOfPrefix } from "../../../model/txn";
 import type { Key, Revision } from "../../../model/types";
@@ -14,10 +20,20 @@ export interface ScanOptions {
   readonly createdAt?: number;
 }
 
+/** What this node knows about the wall time. None of it is replicated. */
+export interface WallTimes {
+  readonly nowMs: number;
+  /** When a revision was written, or null if that is unknown. */
+  of(revision: Revision): number | null;
+  /** The first known time since a revision. */
+  since(revision: Revision): number | null;
+}
+
 export class QueueView {
   constructor(
     readonly view: ReadView,
     readonly queue: Key,
+    readonly times: WallTimes,
     readonly at: Revision = view.revision,
   ) {}
 
@@ -52,6 +68,18 @@ export class QueueView {
     const job = item && parseState(this.queue, folder, item, key);
     const addedAt = job === null ? 0 : this.addedAt(job.id);
     return job !== null && addedAt > 0 && addedAt <= job.revision ? job : null;
+  }
+
+  /**
+   * Returns when a claim was made. A node has no time for one that it has received in a snapshot,
+   * or hours ago. It then uses the worker's report, and without one a later time.
+   */
+  claimedAtMs({ id, revision }: JobState): number | null {
+    const knownMs = this.times.of(revision);
+    if (knownMs !== null) return Math.floor(knownMs);
+    const { startedAtMs } = membersOf(jsonOf(this.item(runKey(this.queue, revision, id))));
+    const atMs = typeof startedAtMs === "number" ? startedAtMs : this.times.since(revision);
+    return atMs === null ? null : Math.floor(atMs);
   }
 
   processOf(worker: string): WorkerProcess {

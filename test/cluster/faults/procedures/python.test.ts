@@ -201,26 +201,6 @@ print(json.dumps(seen))`,
   1,
 );
 
-pythonTest(
-  "the last page of a document adds its merge, and a second completion writes nothing",
-  `
-merges = []
-for page in (2, 0, 1):
-    add({"document": "d", "page": page, "pages": 3})
-    job = call("POST", "/v1/jobs/claim", {"queue": "tasks", "ttl": "5m"})["job"]
-    complete_page(job, "first")
-    with suppress(ClaimLost):
-        complete_page(job, "second")
-    merges.append([one["value"] for one in call("GET", "/v1/jobs?queue=merges")["items"]])
-texts = [item["value"] for item in call("GET", "/v1/kv?prefix=texts/")["items"]]
-print(json.dumps([merges, texts]))`,
-  [
-    [[], [], ["d"]],
-    ["first", "first", "first"],
-  ],
-  1,
-);
-
 test.skipIf(!hasPrograms({ curl: "curl" }))(
   "the curl commands for a job print what the manual shows",
   () =>

@@ -1,10 +1,11 @@
-/** `queue jobs` and `queue dead`, which list the jobs in one state. */
+/** `queue jobs` and `queue dead`, which list the jobs in one state, and `queue get`. */
 import { type CommandUnknownOpts, Option } from "@commander-js/extra-typings";
 import { escapeControls, escapeControlsInLines } from "../../../../base/control-characters";
 import { truncate } from "../../../../base/wording";
 import type { JobStatus } from "../../../../client/index";
 import { takeItems } from "../../../../client/keys/pages";
 import { describeFailure } from "../../../../client/overview/job-failures";
+import { type CompletedJob, findJob } from "../../../../client/overview/job-rows";
 import { JOB_STATES } from "../../../../model/queue/requests";
 import { readPositive } from "../../arguments";
 import { type Context, printNote, printResult, type Run } from "../../context";
@@ -12,6 +13,7 @@ import { formatAge, formatProcess } from "../../format";
 import { type Column, renderTable } from "../../table";
 import { formatValueCell } from "../../values";
 import { jobToJson } from "./json";
+import { reportMissingJob } from "./result";
 
 const LISTED_JOBS_DEFAULT = 100;
 const CELL_LENGTH_MAX = 60;
@@ -39,6 +41,39 @@ export function addJobListings(queue: CommandUnknownOpts, run: Run): void {
   addListing("dead", "list a queue's dead letters").action((name, options) =>
     run((context) => listJobs(context, name, { ...options, state: "dead" })),
   );
+  queue
+    .command("get")
+    .description("show a job in any state, or a completed one that is kept, without waiting")
+    .argument("<name>")
+    .argument("<id>")
+    .action((name, id) => run((context) => getJob(context, name, id)));
+}
+
+async function getJob(context: Context, name: string, id: string): Promise<number | undefined> {
+  const { client, isJson, signal, wallMs } = context;
+  const job = await findJob(client, name, id, { signal });
+  if (job === null) {
+    if (isJson) await printResult(context, null, () => "");
+    return reportMissingJob(context, name, id);
+  }
+  return printResult(context, jobToJson(job), () => {
+    if (job.state === "completed") return formatKept(job, wallMs());
+    const state = job.state === "delayed" && job.error !== undefined ? "retrying" : job.state;
+    return formatInFull(job, [STATE_COLUMN, ...detailsOf(state, [job], wallMs())]);
+  });
+}
+
+function formatKept(job: CompletedJob, nowMs: number): string {
+  const { attempts, completedAtMs, id, result, resultError } = job;
+  const lines = [
+    id,
+    "state: completed",
+    `attempts: ${attempts}`,
+    `completed: ${formatAge(Math.max(0, nowMs - completedAtMs))} ago`,
+    ...(result === undefined ? [] : [`result: ${formatValueCell(result)}`]),
+    ...(resultError === undefined ? [] : [`result error: ${resultError}`]),
+  ];
+  return `${lines.map(escapeControls).join("\n  ")}\n`;
 }
 
 async function listJobs(context: Context, name: string, options: Options): Promise<undefined> {
@@ -63,6 +98,7 @@ async function listJobs(context: Context, name: string, options: Options): Promi
 type JobColumn = Column<JobStatus>;
 
 const ID_COLUMN: JobColumn = { heading: "ID", cell: ({ id }) => id };
+const STATE_COLUMN: JobColumn = { heading: "STATE", cell: ({ state }) => state };
 const ERROR_COLUMN: JobColumn = { heading: "ERROR", cell: ({ error = "-" }) => error };
 const VALUE_COLUMN: JobColumn = { heading: "VALUE", cell: ({ value }) => formatValueCell(value) };
 

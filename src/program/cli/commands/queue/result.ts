@@ -30,11 +30,7 @@ async function printJobResult(
   const { client, isJson, signal, terminal } = context;
   const end = await client.queue(name).result(id, { signal, timeoutMs });
   if (isJson) await printResult(context, end && jobToJson(end), () => "");
-  if (end === null) {
-    const causes = "it never existed, was canceled, or was completed and is not kept (see keepMs)";
-    printNote(context, `${name} has no job with the ID ${id}: ${causes}`);
-    return EXIT.notFound;
-  }
+  if (end === null) return reportMissingJob(context, name, id);
   if (end.state === "dead") {
     printNote(context, `the job ${id} is dead after attempt ${end.attempts}: ${end.error}`);
     return EXIT.failed;
@@ -50,6 +46,13 @@ async function printJobResult(
     await terminal.write(formatResult(context, end.result), "last");
   }
   return EXIT.ok;
+}
+
+/** Returns the exit code. */
+export function reportMissingJob(context: Context, name: string, id: string): number {
+  const causes = "it never existed, was canceled, or was completed and is not kept (see keepMs)";
+  printNote(context, `${name} has no job with the ID ${id}: ${causes}`);
+  return EXIT.notFound;
 }
 
 /** Redirected output is exactly the result, as for `get`. */

@@ -1,12 +1,13 @@
 /** `queue list` and `queue show`, which print the counts and the workers of queues. */
 import { type CommandUnknownOpts, Option } from "@commander-js/extra-typings";
+import { renderMetrics } from "../../../../base/metric-text";
 import type { QueueStatus, WorkerStatus } from "../../../../client/index";
 import { findQueues } from "../../../../client/overview/find-queues";
+import { type QueueSummary, queueMetrics } from "../../../../model/queue/gauges";
 import { type Context, printResult, type Run } from "../../context";
 import { UsageError } from "../../exit-codes";
 import { formatAge, formatProcess } from "../../format";
 import { type Column, renderTable } from "../../table";
-import { formatMetrics } from "./metrics";
 
 interface ListOptions {
   readonly prometheus?: true;
@@ -82,6 +83,12 @@ function renderQueues(rows: readonly QueueRow[], context: Context): string {
   return renderTable(rows, [...QUEUE_COLUMNS, ...(hasPause ? [PAUSED_COLUMN] : [])], context);
 }
 
+const summarize = (status: QueueStatus): QueueSummary => ({
+  ...status,
+  liveWorkers: status.workers.filter(({ isAlive }) => isAlive).length,
+  orphaned: status.workers.reduce((sum, { active, isAlive }) => sum + (isAlive ? 0 : active), 0),
+});
+
 export async function listQueues(
   context: Context,
   prefix: string,
@@ -92,7 +99,9 @@ export async function listQueues(
   const { items: statuses } = await findQueues(client, { prefix, signal });
   const items = statuses.map((status) => statusToJson(status, wallMs()));
   return printResult(context, { items, complete: true }, () =>
-    prometheus ? formatMetrics(statuses, wallMs()) : renderQueues(items, context),
+    prometheus
+      ? renderMetrics(queueMetrics(statuses.map(summarize), wallMs()))
+      : renderQueues(items, context),
   );
 }
 
