@@ -18,9 +18,9 @@ import { QueueChanges } from "./queue-changes";
 
 /** The names are dropped if nothing requests them for this long, so that writes pay nothing. */
 const UNUSED_MS = 10 * 60_000;
-const SCAN_SLICE_KEYS = 4_096;
+const SCAN_SLICE_KEYS = 256;
 /** `mayBeInUse` searches five folders. */
-const VERIFY_UNITS = 5;
+const VERIFY_UNITS = 20;
 
 export interface QueueNamesOptions {
   readonly clock: Clock;

@@ -33,8 +33,8 @@ const SAMPLE_JOBS = { ready: 2, delayed: 2, active: 32, dead: 32 } as const;
 /** The size of a queue and of a worker in a response, apart from their names. */
 const QUEUE_BYTES = 192;
 const WORKER_BYTES = 128;
-/** The searches of the index that even an empty queue takes. */
-const QUEUE_UNITS = 32;
+/** The searches of the index that each of many queues takes, even if it is empty. */
+const QUEUE_UNITS = 400;
 
 export interface QueuePageOptions {
   readonly times: WallTimes;
@@ -58,7 +58,7 @@ export function* findQueuePage(
     if (workers >= WORKERS_LISTED_MAX) break;
     const queue = new QueueView(view, name, options.times);
     const info = yield* readQueue(queue, options.countsOnly);
-    read++;
+    if (read++ > 0) yield QUEUE_UNITS;
     if (options.omitsEmpty && (yield* isEmpty(queue, info))) continue;
     queues.push(info);
     workers += info.claims?.workers.length ?? 0;
@@ -70,6 +70,7 @@ export function* findQueuePage(
 
 /** Returns null for a queue without jobs, workers and a pause. */
 export function* summarizeQueue(queue: QueueView): Sliced<QueueSummary | null> {
+  yield QUEUE_UNITS;
   const info = yield* readQueue(queue, true);
   if (yield* isEmpty(queue, info)) return null;
   const { orphaned, runningSinceMs, workers } = yield* readClaims(queue);
@@ -83,7 +84,6 @@ function* isEmpty(queue: QueueView, { counts, isPaused }: QueueInfo): Sliced<boo
 }
 
 function* readQueue(queue: QueueView, countsOnly: boolean): Sliced<QueueInfo> {
-  yield QUEUE_UNITS;
   const counts = {
     ready: yield* countJobs(queue, "ready"),
     delayed: yield* countJobs(queue, "delayed"),
