@@ -2,7 +2,7 @@
 import { andThen, type Sliced } from "../../base/sliced";
 import { RequestError, timedOut } from "../../model/errors";
 import type { AddJob, ChangeJob, JobContext } from "../../model/job-operations";
-import { LABELED_QUEUES_MAX, mergeSummary, type QueueSummary } from "../../model/queue/gauges";
+import type { QueueReport, QueueSummary } from "../../model/queue/gauges";
 import type { QueuePage, QueueRange } from "../../model/queue/requests";
 import type { Done, RequestContext, RequestOf, ResponseOf } from "../../model/request";
 import { THIS_NODE } from "../../model/shares";
@@ -68,8 +68,7 @@ export class QueueReader {
       });
       return;
     }
-    const respond: Done<ResponseOf<"queues"> | null> = (page) =>
-      done(page ?? timedOut("this node must search its keys for queues again; try again", null));
+    const respond: Done<ResponseOf<"queues"> | null> = (page) => done(page ?? namesDropped());
     queueNames.whenKnown(context.timeoutMs, (error) => {
       if (error !== null) return done(error);
       reader.read(LINEARIZABLE, context, respond, (view, describe) =>
@@ -80,25 +79,14 @@ export class QueueReader {
     });
   }
 
-  /** Reads this node's own state, because monitoring must work without a quorum. */
-  summaries(
-    { isReadable = () => false }: RequestOf<"queueSummaries">,
-    { timeoutMs }: RequestContext,
-    done: Done<ResponseOf<"queueSummaries">>,
-  ): void {
-    const { clock, queueNames, reader } = this.options;
-    const dueMs = clock.nowMs() + timeoutMs;
-    const respond: Done<ResponseOf<"queueSummaries"> | null> = (result) =>
-      done(result ?? timedOut("this node could not read all queues in time", null));
+  /** Reads all queues from this node's own state, so that it waits for no other node. */
+  summaries(timeoutMs: number, done: Done<QueueReport>): void {
+    const { queueNames, reader } = this.options;
+    const respond: Done<QueueReport | null> = (report) => done(report ?? namesDropped());
     queueNames.whenKnown(timeoutMs, (error) => {
       if (error !== null) return done(error);
-      // The result is small, so the unread responses of the caller need not delay it.
-      const context = { requester: THIS_NODE, timeoutMs: Math.max(1, dueMs - clock.nowMs()) };
-      reader.read(STALE, context, respond, (view) =>
-        andThen(this.#summarizeAll(view, isReadable, dueMs), (result) => ({
-          ...NOTHING,
-          load: () => result,
-        })),
+      reader.read(STALE, { requester: THIS_NODE, timeoutMs }, respond, (view) =>
+        andThen(this.#summarizeAll(view), (report) => ({ ...NOTHING, load: () => report })),
       );
     });
   }
@@ -152,24 +140,16 @@ export class QueueReader {
     return yield* findQueuePage(view, names.slice(0, range.limit), options);
   }
 
-  *#summarizeAll(
-    view: ReadView,
-    isReadable: (queue: Key) => boolean,
-    dueMs: number,
-  ): Sliced<ResponseOf<"queueSummaries"> | null> {
+  *#summarizeAll(view: ReadView): Sliced<QueueReport | null> {
     const times = this.#times;
     const names = yield* this.options.queueNames.select(ALL_QUEUES);
     if (names === null) return null;
     const queues: QueueSummary[] = [];
-    let others: QueueSummary | null = null;
     for (const name of names) {
-      if (this.options.clock.nowMs() > dueMs) return null;
       const summary = yield* summarizeQueue(new QueueView(view, name, times));
-      if (summary === null) continue;
-      if (queues.length < LABELED_QUEUES_MAX && isReadable(name)) queues.push(summary);
-      else others = mergeSummary(others, summary);
+      if (summary !== null) queues.push(summary);
     }
-    return { queues: others === null ? queues : [...queues, others], wallMs: times.nowMs };
+    return { queues, wallMs: times.nowMs };
   }
 
   get #times(): WallTimes {
@@ -192,6 +172,9 @@ const ALL_QUEUES: QueueRange = {
   limit: Number.POSITIVE_INFINITY,
   isReadable: () => true,
 };
+
+const namesDropped = (): RequestError =>
+  timedOut("this node must search its keys for queues again; try again", null);
 
 const NOTHING: Found<null> = { byteLength: 0, itemCount: 0, load: () => null };
 

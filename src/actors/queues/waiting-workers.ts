@@ -23,6 +23,8 @@ import { DeadWorkers } from "./dead-workers";
 
 /** How long a woken worker has to claim, and the least time between two wakes about its claims. */
 export const TURN_MS = 100;
+/** A worker remembers a wake for suspects while it waits for its client's permit. */
+export const SUSPECT_REMINDER_MS = 3_000;
 /** The longest wait for a delayed job, after which the wall clock is read again. */
 const CLOCK_CHECK_MS = 60_000;
 
@@ -61,6 +63,7 @@ export class WaitingWorkers {
   readonly #unnotified = new Map<Key, Revision>();
   #notifyAtMs = 0;
   #recoverAtMs = 0;
+  #remindAtMs = 0;
   #timer: { readonly handle: unknown; readonly atMs: number } | null = null;
   #isScheduled = false;
   #isClosed = false;
@@ -156,17 +159,24 @@ export class WaitingWorkers {
       if (endsAtMs > nowMs) unserved -= slots;
       else if (this.turns.delete(waiter)) this.#silent.add(waiter);
     }
-    if (unserved > 0) this.#startTurns(unserved, nowMs, wallMs);
+    const needsReminder = unserved > 0 && this.#startTurns(unserved, nowMs, wallMs);
+    if (needsReminder && nowMs >= this.#remindAtMs) this.#remindAtMs = nowMs + SUSPECT_REMINDER_MS;
     const [oldest] = this.turns.values();
     const untilDueMs = queues.nextDueMs(this.#queue, wallMs) - wallMs;
     const dueAtMs =
       nowMs + (Number.isFinite(untilDueMs) ? Math.min(untilDueMs, CLOCK_CHECK_MS) : untilDueMs);
-    return Math.min(oldest?.endsAtMs ?? dueAtMs, dueAtMs);
+    return Math.min(
+      oldest?.endsAtMs ?? dueAtMs,
+      needsReminder ? this.#remindAtMs : dueAtMs,
+      dueAtMs,
+    );
   }
 
-  #startTurns(jobCount: number, nowMs: number, wallMs: number): void {
+  /** Returns whether a silent worker waits while only suspects are left. */
+  #startTurns(jobCount: number, nowMs: number, wallMs: number): boolean {
     const { queues } = this.#options.projection;
     let unserved = jobCount;
+    let needsReminder = false;
     // A busy queue has no free slot, so it is not searched.
     let work: ReturnType<typeof queues.findWork> | undefined;
     for (const waiter of [...this.#waiters]) {
@@ -174,14 +184,18 @@ export class WaitingWorkers {
       const freeSlots = waiter.max - queues.countClaims(this.#queue, waiter.worker);
       if (freeSlots <= 0) continue;
       work ??= queues.findWork(this.#queue, wallMs);
-      if (work === null) return;
-      if (work === "suspects" && queues.holdsSuspect(this.#queue, waiter.worker)) continue;
+      if (work === null) break;
+      if (work === "suspects" && this.#silent.has(waiter)) {
+        needsReminder = true;
+        if (nowMs < this.#remindAtMs) continue;
+      }
       const slots = this.#silent.has(waiter) ? 0 : freeSlots;
       this.turns.set(waiter, { slots, endsAtMs: nowMs + TURN_MS });
       this.#wakeInTurn(waiter, work);
       unserved -= slots;
-      if (unserved <= 0) return;
+      if (unserved <= 0) break;
     }
+    return needsReminder;
   }
 
   /** Any worker can recover jobs, even a full one. */

@@ -1,3 +1,6 @@
+/** A suspect can hang, or wait for another one. After this time, the next starts beside it. */
+export const SUSPECT_TURN_MS_MAX = 5 * 60_000;
+
 /**
  * Lets a client run one suspect at a time, across all its workers.
  *

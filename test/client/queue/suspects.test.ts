@@ -1,5 +1,7 @@
 /** A client runs one job at a time among those that may have killed a worker. */
 import { expect, test } from "bun:test";
+import { SUSPECT_TURN_MS_MAX } from "../../../src/client/queue/suspect-permit";
+import { inspect } from "../../support/inspect";
 import { type Intercept, isClaim, startStage } from "./queue-stage";
 
 /** Starts a worker for each of the queues `a` and `b`, which have two suspects each. */
@@ -39,8 +41,12 @@ test("the queues of a client take turns with their suspects", () => {
 test("a worker that waits for its turn sends no request, and runs other jobs", () => {
   using stage = setUp();
   const { length } = stage.requests;
-  stage.cluster.run(2000);
+  const { queueWaiters } = inspect(stage.cluster.first);
+  const { wakeCount } = queueWaiters;
+  stage.cluster.run(6000);
   expect(stage.requests.slice(length).filter(isClaim)).toEqual([]);
+  // Each of the two workers is reminded twice.
+  expect(queueWaiters.wakeCount - wakeCount).toBe(4);
   stage.settle(stage.client.queue("b").add(1, { id: "healthy" }));
   stage.cluster.run(50);
   expect(stage.running()).toEqual(["a1", "healthy"]);
@@ -77,6 +83,14 @@ test("a hung suspect passes the turn on when its worker closes", () => {
 test("a hung suspect passes the turn on at its time limit", () => {
   using stage = setUp({ timeLimitMs: 1000 });
   stage.cluster.run(1000);
+  expect(stage.running()).toEqual(["a1", "b1"]);
+});
+
+test("a hung suspect passes the turn on after five minutes", () => {
+  using stage = setUp({ ttlMs: 600_000 });
+  stage.cluster.run(SUSPECT_TURN_MS_MAX - 1000);
+  expect(stage.running()).toEqual(["a1"]);
+  stage.cluster.run(2000);
   expect(stage.running()).toEqual(["a1", "b1"]);
 });
 

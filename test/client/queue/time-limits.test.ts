@@ -71,6 +71,7 @@ test("a closed worker leaves no timer for the handlers that it has released", ()
   stage.settle(stage.worker.close({ timeoutMs: 0 }));
   stage.cluster.run(6000);
   expect([errors, stage.get(0).attempts]).toEqual([[], 0]);
+  stage.settle(stage.worker.close());
 });
 
 test("the limit also frees the slot of a handler whose lease is lost", () => {
@@ -80,6 +81,14 @@ test("the limit also frees the slot of a handler whose lease is lost", () => {
   stage.cluster.run(4500);
   expect([stage.runs.length, stage.runs[0].signal.aborted]).toEqual([1, true]);
   stage.until(() => stage.runs.length === 2, 1000);
+});
+
+test("without a limit, a handler whose lease is lost keeps its slot", () => {
+  using stage = setUp();
+  const { items } = stage.settle(stage.client.leases.list());
+  stage.settle(stage.client.leases.revoke(items[0].lease));
+  stage.cluster.run(CANCELED_HANDLER_MS_MAX + 1000);
+  expect([stage.runs.length, stage.runs[0].signal.aborted]).toEqual([1, true]);
 });
 
 test("a canceled handler that hangs loses its slot after 30 s", () => {

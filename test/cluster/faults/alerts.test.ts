@@ -187,7 +187,7 @@ describe.skipIf(!hasPrometheus)("Prometheus", () => {
       const client = createClient({ endpoints, token, timeoutMs: 60_000, onEvent: () => {} });
       const queues = [named, "secret"].map((name) => client.queue(name));
       // No job of this test can run for ten minutes.
-      const editRules = (rules: string) => rules.replace(/(running_job_age.*) > 600/, "$1 > 3");
+      const editRules = (rules: string) => rules.replace(/(running_job_age.*?) > 600/s, "$1 > 3");
       const ports = cluster.nodes.map(({ apiPort }) => apiPort);
       await using prometheus = await Prometheus.scraping(ports, {
         account,

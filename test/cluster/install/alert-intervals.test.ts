@@ -29,14 +29,22 @@ const gauge =
 /** A gauge of the leader, which changes every three minutes. Each election takes 40 s. */
 const throughFailovers = (name: string, labels: string, healthy: number, troubled: number) =>
   Object.fromEntries(
-    ["a", "b"].map((instance, at) => {
-      const leads = (seconds: number) =>
-        Math.floor(seconds / 180) % 2 === at && seconds % 180 >= 40;
-      const series: Series = (seconds) =>
-        leads(seconds) ? gauge(healthy, troubled)(seconds) : null;
-      return [`${name}{instance="${instance}",${labels}}`, series];
+    ["a", "b"].flatMap((instance, at) => {
+      const whileLeading =
+        (series: Series): Series =>
+        (seconds) =>
+          Math.floor(seconds / 180) % 2 === at && seconds % 180 >= 40 ? series(seconds) : null;
+      return [
+        [`${name}{instance="${instance}",${labels}}`, whileLeading(gauge(healthy, troubled))],
+        [`balsa_queue_paused{instance="${instance}"}`, whileLeading(always(0))],
+      ];
     }),
   );
+/** A queue that was in trouble for two minutes, and then became empty. It must raise no alert. */
+const vanishing =
+  (value: number): Series =>
+  (seconds) =>
+    seconds >= 240 && seconds < 360 ? value : null;
 const counter =
   (healthyPerSecond: number, troubledPerSecond: number): Series =>
   (seconds) =>
@@ -109,6 +117,7 @@ const SERIES: Readonly<Record<string, Readonly<Record<string, Series>>>> = {
   BalsaQueueJobHung: throughFailovers("balsa_queue_oldest_running_job_age_seconds", "", 30, 700),
   BalsaQueueOrphanedJobs: throughFailovers("balsa_queue_orphaned_jobs", "", 0, 1),
   BalsaQueueDeadLetters: {
+    'balsa_queue_jobs{queue="emptied",state="dead"}': vanishing(1),
     ...throughFailovers("balsa_queue_jobs", 'queue="mail",state="dead"', 0, 1),
     'balsa_queue_jobs{queue="mail",state="ready"}': always(50),
   },

@@ -22,13 +22,13 @@ const NONE: readonly never[] = [];
 const isReadableBy = (caller: Caller) => (queue: Key) =>
   caller.checkPermission((account) => mayRead(account, queueSpan(queue))) === null;
 
-const otherHandlers: Handlers<"queues" | "queueSummaries" | "pauseQueue" | "repeatAdd"> = {
+const otherHandlers: Handlers<"queues" | "queueReport" | "pauseQueue" | "repeatAdd"> = {
   queues(caller, request, timeoutMs) {
     const isReadable = isReadableBy(caller);
     return caller.execute("queue" in request ? request : { ...request, isReadable }, timeoutMs);
   },
 
-  queueSummaries: (caller, request, timeoutMs) =>
+  queueReport: (caller, request, timeoutMs) =>
     caller.execute({ ...request, isReadable: isReadableBy(caller) }, timeoutMs),
 
   async pauseQueue(caller, { idempotencyKey, isPaused, queue }, timeoutMs) {

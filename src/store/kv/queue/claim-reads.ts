@@ -44,7 +44,8 @@ export function findClaims(
     expiresInMs: Math.max(0, (deadlineMs ?? 0) - view.timeMs),
     held: held?.map(({ id, revision: token }) => ({ id, token })) ?? null,
     hasWork: newer.length === 0 && hasWork(state, query.claim, wallMs),
-    isSuspectNext: isSuspectNext(state, query.claim, wallMs),
+    // An HTTP claim takes a suspect in any case.
+    isSuspectNext: query.claim.ttlMs === 0 && isSuspectNext(state, query.claim, wallMs),
   };
   const toJob = (
     { attempts, id, isSuspect, revision: token }: JobState,

@@ -82,11 +82,6 @@ export class QueueMonitor {
     return finds(true) ? "suspects" : null;
   }
 
-  holdsSuspect(queue: Key, worker: Key): boolean {
-    const claims = findClaimKeys(this.#state(), queue, worker);
-    return claims.some((id) => this.#claimAt(queue, id)?.isSuspect);
-  }
-
   /** Returns up to `limit` claims of a worker, or none if it is alive. */
   findOrphans(queue: Key, worker: Key, limit: number): Claim[] {
     const state = this.#state();

@@ -24,7 +24,8 @@ function setUp(options = {}) {
 
 test("report waiting, running and orphaned jobs, and dead letters", async () => {
   const { add, claim, end, find, scrape, wait } = setUp();
-  expect(await scrape()).toEqual({});
+  const empty = await scrape();
+  expect([empty["paused others"], new Set(Object.values(empty))]).toEqual([0, new Set([0])]);
   for (const id of ["dead", "orphan", "hung", "young", "waiting"]) await add(1, { id });
   await end("fail", await claim(), { error: "no", dead: true });
   await claim({ ttl: "8s" });
@@ -35,6 +36,7 @@ test("report waiting, running and orphaned jobs, and dead letters", async () => 
   await end("renew", hung);
   wait(4);
   expect(await scrape()).toEqual({
+    ...empty,
     "jobs q ready": 1,
     "jobs q delayed": 0,
     "jobs q active": 3,
@@ -111,17 +113,20 @@ test("are absent on a follower", async () => {
   expect(await scrape()).toEqual({});
 });
 
-test("are omitted if reading them takes too long, and the failure is counted", async () => {
-  const { add, node, scrape, send } = setUp();
-  await add(1);
+test("are those of the previous pass while one outlasts the scrapes, which share it", async () => {
+  const { add, node, scrape, wait } = setUp();
   const { queueReader } = inspect(node.simulated);
-  const { clock } = queueReader.options;
-  let readings = 0;
-  const slowClock = {
-    wallMs: () => clock.wallMs(),
-    nowMs: () => clock.nowMs() + 3000 * readings++,
-  };
-  queueReader.options = { ...queueReader.options, clock: slowClock };
+  const summaries = queueReader.summaries.bind(queueReader);
+  const passes: (() => void)[] = [];
+  queueReader.summaries = (...args) => passes.push(() => summaries(...args));
+  await add(1);
   expect(await scrape()).toEqual({});
-  expect((await send("GET", "/metrics")).text).toMatch(/kind="queueSummaries".*"timeout"\} 2/);
+  passes[0]();
+  await add(2);
+  for (const samples of await Promise.all([scrape(), scrape()])) {
+    expect(samples["jobs q ready"]).toBe(1);
+  }
+  expect(passes).toHaveLength(2);
+  wait(300);
+  expect(await scrape()).toEqual({});
 });

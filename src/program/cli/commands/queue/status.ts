@@ -100,7 +100,7 @@ export async function listQueues(
   const items = statuses.map((status) => statusToJson(status, wallMs()));
   return printResult(context, { items, complete: true }, () =>
     prometheus
-      ? renderMetrics(queueMetrics(statuses.map(summarize), wallMs()))
+      ? renderMetrics(queueMetrics({ queues: statuses.map(summarize), wallMs: wallMs() }))
       : renderQueues(items, context),
   );
 }
