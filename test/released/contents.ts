@@ -184,11 +184,10 @@ async function expectTtlsAndQueues({ client, expected }: Opened): Promise<void> 
   for (const { id, job, queue } of expected.jobs ?? []) {
     const [namespace, name] = queue.split("/");
     const actual = await client.namespace(`${namespace}/`).queue(name).get(id);
-    // Releases up to 7115b8d did not record these fields, and an import changes them.
+    // Not every release reported these fields, and an import changes them.
+    const ignored = { revision: undefined, readyAtMs: undefined, startedAtMs: undefined };
     const comparable = (status: object | null) =>
-      JSON.parse(
-        JSON.stringify(status && { ...status, revision: undefined, readyAtMs: undefined }),
-      );
+      JSON.parse(JSON.stringify(status && { ...status, ...ignored }));
     expect(comparable(actual)).toEqual(comparable(job));
   }
 }

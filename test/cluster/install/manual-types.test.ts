@@ -19,7 +19,7 @@ const LIBRARIES = [
     (name) => `${name}@${devDependencies[name]}`,
   ),
   ...["@hono/node-server@2.1.13", "@opentelemetry/api@1.9.0", "hono@4.13.28"],
-  ...["valibot", "zod"].map((name) => `${name}@${devDependencies[name]}`),
+  ...["express-session", "valibot", "zod"].map((name) => `${name}@${devDependencies[name]}`),
   "vitest@5.1.2",
 ];
 
@@ -60,12 +60,14 @@ const LOADER = `
 import { writeFileSync } from "node:fs";
 for (const [at, file] of process.argv.slice(2).entries()) {
   const stop = "data:text/javascript,throw 'linked'//" + at;
-  writeFileSync(at + ".mjs", [stop, "./" + file].map((url) => "import " + JSON.stringify(url)).join(";"));
-  await import("./" + at + ".mjs").catch((error) => error === "linked" || console.log(file, error.message));
+  const imports = [stop, "./" + file].map((url) => "import " + JSON.stringify(url));
+  writeFileSync(at + ".mjs", imports.join(";"));
+  const report = (error) => error === "linked" || console.log(file, error.message);
+  await import("./" + at + ".mjs").catch(report);
 }
 `;
 
-test("every TypeScript example of the manual and the README compiles, and loads in Node", async () => {
+test("every TypeScript example of the manual and README compiles, and loads in Node", async () => {
   expect(examples.length).toBeGreaterThan(40);
   for (const { code, file } of examples) write(file, code);
   write(

@@ -51,7 +51,7 @@ test("report waiting, running and orphaned jobs, and dead letters", async () => 
   expect(await find("young")).not.toHaveProperty("started_at_ms");
 });
 
-test("a claim without a known time has the age of its report, or of the next revision", async () => {
+test("a claim without a known time has the age of its report or the next revision", async () => {
   const { add, claim, node, scrape, txn, wait } = setUp();
   await add(1, { id: "a" });
   const { token } = await claim();
