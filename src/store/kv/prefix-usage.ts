@@ -25,6 +25,7 @@ import { VERSION_BYTES } from "./kv-state";
 import { KEY_BYTES, TTL_BYTES } from "./memory-usage";
 import type { ReadView } from "./read-view";
 import { versionAt } from "./reads";
+import { WINDOW_BYTES } from "./windows";
 
 /** Namespaces and etcd's users separate the parts of a key with `/`, and the drivers with `:`. */
 const isSeparator = (code: number): boolean => code === 0x2f || code === 0x3a;
@@ -73,16 +74,17 @@ export function* measurePrefixes(
     const tally: Tally = { keys: 0, keyBytes: 0, historyBytes: 0 };
     let slot = versionAt(state, key, id, view.revision);
     for (let count = 1; slot !== NO_SLOT; count++, slot = versions.before(slot)) {
-      const { byteLength, deadlineMs, isTombstone, modRevision } = versions.open(slot);
+      const { byteLength, deadlineMs, isTombstone, modRevision, windows } = versions.open(slot);
       const isCurrent = count === 1 && !isTombstone;
       // A version from before `eventsFrom` is the last to count, because compaction frees all older
       // ones. If it is a tombstone, compaction frees it too.
       const isCompacted = modRevision < eventsFrom;
       if (isCurrent) {
         tally.keys = 1;
-        tally.keyBytes = byteLength + KEY_BYTES + (deadlineMs === NO_DEADLINE ? 0 : TTL_BYTES);
+        const ttlBytes = deadlineMs === NO_DEADLINE ? 0 : TTL_BYTES;
+        tally.keyBytes = byteLength + KEY_BYTES + ttlBytes + windows.length * WINDOW_BYTES;
       } else if (!isTombstone || !isCompacted) {
-        tally.historyBytes += byteLength + VERSION_BYTES;
+        tally.historyBytes += byteLength + VERSION_BYTES + windows.length * WINDOW_BYTES;
       }
       if (isCompacted) break;
       // The loop continues from `slot`, so it pauses only at a version that the pin surely retains.

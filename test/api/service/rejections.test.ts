@@ -7,7 +7,7 @@ import {
 } from "../../../src/api/service/rejections";
 
 test.each([
-  ["too_large", ["tooManyKeys", "leaseIsFull"]],
+  ["too_large", ["tooManyKeys", "leaseIsFull", "tooMuchJson"]],
   ["invalid_request", ["keyWrittenTwice", "futureRevision", "tooManyAlarms"]],
   ["not_an_integer", ["notAnInteger"]],
   ["integer_overflow", ["integerOverflow"]],

@@ -11,7 +11,7 @@ export const ttlSchema = (description: string) =>
   Type.String({ pattern: DURATION_PATTERN, error: TTL_RULE, description, examples: ["30m"] });
 
 export const KEEP_TTL_DESCRIPTION =
-  "Keeps the key's current expiry time, if it has one. `ttl` then applies only to a new key.";
+  "Keeps the key's expiry time or lease. An absent key gets `ttl`, or else `key_not_found`.";
 
 export const ttlFields = {
   ttl: Type.Optional(

@@ -81,6 +81,15 @@ print(json.dumps([repeats == [key, key], increment(key), increment(None, 403), i
 );
 
 pythonTest(
+  "a rate limit keeps its count through a failover",
+  `
+allowed = [is_allowed("ann", 3) for _ in range(2)]
+kill()
+print(json.dumps(allowed + [is_allowed(user, 3) for user in ("ann", "ann", "bob")]))`,
+  [true, true, true, false, true],
+);
+
+pythonTest(
   "a watch yields every change once through a failover",
   `
 changes = watch("app/", call("GET", "/v1/kv?prefix=app/")["revision"])
