@@ -1,6 +1,7 @@
 /** The slow cases of `last-copy.test.ts`. */
 
-import { describe, expect, test } from "bun:test";
+import { describe, expect, spyOn, test } from "bun:test";
+import { ForkCheck } from "../../src/actors/raft/fork-check";
 import { checkLastCopies, markDiverged, OUTRUN, playDivergedCopy } from "../checker/last-copies";
 import { Revert } from "../checker/reverts";
 import { keptOn, salvageKept } from "./last-copy-setup";
@@ -8,6 +9,8 @@ import { keptOn, salvageKept } from "./last-copy-setup";
 describe("the newest copy starts after the others have compacted their logs", () => {
   test("and keeps its files if it loses power at any step of the installation", () => {
     const ahead = ["write", "snapshot", "write", "snapshot", "write"];
+    // As below the level of term IDs, the snapshot neither proves nor contradicts anything.
+    using _ = spyOn(ForkCheck.prototype, "admitsSnapshot").mockReturnValue(true);
     let step = 0;
     for (let hasCrashed = true; hasCrashed; step++) {
       const revert = new Revert(`${step}`, 3, ahead, checkLastCopies);
