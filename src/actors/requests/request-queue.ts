@@ -15,6 +15,7 @@
  */
 
 import {
+  connectionClosed,
   noLeader,
   outcomeUnknown,
   overloaded,
@@ -82,6 +83,8 @@ interface QueueSettings {
   readonly unsentOutcome: "not_applied" | null;
   /** Maximum number of pending requests. Further ones are rejected with `overloaded`. */
   readonly pendingMax: number;
+  /** Whether a waiting request is dropped once its client has gone, as after Ctrl-C. */
+  readonly dropsAbandoned?: boolean;
 }
 
 /** The error for a request that finds all `pendingMax` slots of its queue occupied. */
@@ -97,6 +100,7 @@ export abstract class RequestQueue<Request extends QueuedRequest<Result>, Result
   protected readonly parts: QueueParts;
   readonly #unsentOutcome: "not_applied" | null;
   readonly #pendingMax: number;
+  readonly #dropsAbandoned: boolean;
   readonly #pending = new Set<Pending<Request>>();
   /** Requests that have not been sent yet, or are waiting for a retry. */
   protected waiting = new Set<Pending<Request>>();
@@ -109,8 +113,10 @@ export abstract class RequestQueue<Request extends QueuedRequest<Result>, Result
   #retryTimer: unknown = null;
   #isStopped = false;
 
-  constructor(parts: QueueParts, { noun, pendingMax, unsentOutcome }: QueueSettings) {
+  constructor(parts: QueueParts, settings: QueueSettings) {
+    const { dropsAbandoned = false, noun, pendingMax, unsentOutcome } = settings;
     this.parts = parts;
+    this.#dropsAbandoned = dropsAbandoned;
     this.#unsentOutcome = unsentOutcome;
     this.#pendingMax = pendingMax;
     this.overloaded = queueFullError(noun, pendingMax, unsentOutcome);
@@ -286,6 +292,9 @@ export abstract class RequestQueue<Request extends QueuedRequest<Result>, Result
 
   #flush(): void {
     this.#isFlushDue = false;
+    for (const pending of this.#dropsAbandoned ? this.waiting : []) {
+      if (pending.request.requester?.hasGone) this.settle(pending, connectionClosed("change"));
+    }
     if (this.waiting.size === 0) return;
     const route = this.parts.route();
     if (route === "here") this.runHere();

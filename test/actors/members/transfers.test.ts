@@ -75,3 +75,33 @@ describe("a transfer to a frozen node", () => {
     expect(outcomeOf(transfer.error)).toBe("unknown");
   });
 });
+
+test.each([true, false])(
+  "a waiting change is dropped only if its client has gone: %p",
+  (hasGone) => {
+    const { leader, sim, target } = settled("abandoned");
+    sim.isolate(target);
+    sim.run(2000);
+    const requester = { holder: 0, hasGone: false };
+    const results = [];
+    const change = { kind: "add", id: 9, peerAddress: "nine:9080", stays: true };
+    for (const request of [
+      { kind: "transferLeadership", to: null },
+      { kind: "changeMembers", change },
+    ]) {
+      const context = { account: 0, timeoutMs: 30_000, requester };
+      sim.cluster.act(() =>
+        target.running.actor.handle.execute(request, context, (one) => results.push(one)),
+      );
+    }
+    sim.run(500);
+    requester.hasGone = hasGone;
+    sim.heal();
+    sim.run(10_000);
+    const hasChanged = [
+      sim.leader() !== leader,
+      inspect(leader).raft.configuration.learners.length > 0,
+    ];
+    expect([results.length, ...hasChanged]).toEqual([2, !hasGone, !hasGone]);
+  },
+);

@@ -136,3 +136,20 @@ test("isolate works after --port changes and after a stopped node is removed", a
   await folder.balsa("dev heal");
   expect(await folder.balsa("dev isolate 1")).toStartWith("isolated node 1 from node 2;");
 });
+
+test("a transfer that was interrupted on an isolated node does not happen later", async () => {
+  await using folder = new DevFolder();
+  await folder.start(`src/balsa.sh dev --port ${folder.port}`).prints(/ready in/);
+  await folder.balsa("transfer 2");
+  await folder.balsa("dev isolate 1");
+  const url = `http://${folder.address(1)}/v1/cluster/transfer-leadership?timeout=60s`;
+  const signal = AbortSignal.timeout(3_000);
+  await expect(fetch(url, { method: "POST", body: '{"to":1}', signal })).rejects.toThrow(
+    "timed out",
+  );
+  await folder.balsa("dev heal");
+  // These writes wait for the leader in node 1, like the transfer.
+  for (const value of "abc") await folder.balsa(`set a ${value} --endpoints ${folder.address(1)}`);
+  const status = await (await fetch(`http://${folder.address(1)}/cluster/status`)).json();
+  expect(status.leader_id).toBeOneOf([2, 3]);
+});

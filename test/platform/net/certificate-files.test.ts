@@ -15,7 +15,7 @@ afterEach(() => {
 });
 
 /** Sets up certificate files that initially contain `first`, and captures the log. */
-function station(first: Credentials) {
+function station(first: Credentials, options = {}) {
   const folder = mkdtempSync(join(tmpdir(), "balsa-tls-files-"));
   folders.push(folder);
   const paths = { cert: join(folder, "c"), key: join(folder, "k"), ca: join(folder, "a") };
@@ -33,6 +33,7 @@ function station(first: Credentials) {
     logger: (level, message, facts = {}) => log.push([level, message, facts.because].join(" ")),
     wallMs: () => clock.nowMs,
     node: nodeId(1),
+    ...options,
   });
   return { clock, files, log, paths, write };
 }
@@ -58,6 +59,23 @@ describe("certificate files", () => {
     await files.poll();
     expect([files.credentials, renewals]).toEqual([loaded(renewed), 1]);
     expect(log).toEqual(["info loaded a new certificate for the peer port "]);
+  });
+
+  test("of a named node are not replaced by those of another", async () => {
+    const peers = ["a", "b"].map((name) => ({ name, address: `${name}.example:9080` }));
+    const [old, other, renewed] = ["a", "b", "a"].map((name) =>
+      credentialsOf({ name: `node-${name}` }),
+    );
+    const { files, write } = station(old, { node: null, naming: { ...peers[0], peers } });
+    for (const [written, expected] of [
+      [other, old],
+      [renewed, renewed],
+    ]) {
+      write(written);
+      await files.poll();
+      await files.poll();
+      expect(files.credentials).toEqual(loaded(expected));
+    }
   });
 
   const old = lasting(30);

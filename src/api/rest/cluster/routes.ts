@@ -5,7 +5,7 @@ import { nodeId } from "../../../model/types";
 import type { Service } from "../../service/service";
 import { readJsonBody, readOptionalJsonBody } from "../http/bodies";
 import type { Replies } from "../http/replies";
-import { callOptions, requestState } from "../http/requests";
+import { callOptions, changeOptions, requestState } from "../http/requests";
 import {
   AddMemberBody,
   AddMemberQuery,
@@ -62,12 +62,12 @@ export const clusterRoutes = (service: Service, replies: Replies) =>
     .use(upgradeRoutes(service, replies))
     .post(
       "/v1/cluster/transfer-leadership",
-      async ({ body: { to }, credentials, query }) => {
+      async ({ body: { to }, credentials, query, request: connection }) => {
         const request = {
           kind: "transferLeadership",
           to: to === undefined ? null : nodeId(to),
         } as const;
-        const leaderId = await service.call(credentials, request, callOptions(query));
+        const leaderId = await service.call(credentials, request, changeOptions(query, connection));
         return replies.json(responseJson(TransferAnswer, { leaderId }));
       },
       {
@@ -87,10 +87,19 @@ const changeRoutes = (service: Service, replies: Replies) =>
     .decorate(requestState)
     .post(
       "/v1/cluster/members",
-      async ({ body: { id, peer_address: peerAddress }, credentials, query }) => {
+      async ({
+        body: { id, peer_address: peerAddress },
+        credentials,
+        query,
+        request: connection,
+      }) => {
         const { learner: stays = false, wait: waits = false } = query;
         const request = { kind: "addMember", id: nodeId(id), peerAddress, stays, waits } as const;
-        const { isSettled, member } = await service.call(credentials, request, callOptions(query));
+        const { isSettled, member } = await service.call(
+          credentials,
+          request,
+          changeOptions(query, connection),
+        );
         return replies.body(memberJson(member), {
           type: "application/json",
           status: isSettled ? 200 : 202,
@@ -114,7 +123,13 @@ const changeRoutes = (service: Service, replies: Replies) =>
     )
     .put(
       "/v1/cluster/members/:id",
-      async ({ credentials, params, body: { learner, peer_address: peerAddress }, query }) => {
+      async ({
+        credentials,
+        params,
+        body: { learner, peer_address: peerAddress },
+        query,
+        request: connection,
+      }) => {
         const request = {
           kind: "updateMember",
           id: nodeId(params.id),
@@ -122,7 +137,7 @@ const changeRoutes = (service: Service, replies: Replies) =>
           peerAddress,
         } as const;
         return replies.json(
-          memberJson(await service.call(credentials, request, callOptions(query))),
+          memberJson(await service.call(credentials, request, changeOptions(query, connection))),
         );
       },
       {
@@ -140,10 +155,14 @@ const changeRoutes = (service: Service, replies: Replies) =>
     )
     .delete(
       "/v1/cluster/members/:id",
-      async ({ credentials, params: { id }, query }) => {
+      async ({ credentials, params: { id }, query, request: connection }) => {
         const change = { kind: "remove", id: nodeId(id), force: query.force === true } as const;
         const request = { kind: "changeMembers", change } as const;
-        const { index, isPending } = await service.call(credentials, request, callOptions(query));
+        const { index, isPending } = await service.call(
+          credentials,
+          request,
+          changeOptions(query, connection),
+        );
         return replies.body(
           responseJson(RemovedAnswer, {
             id,

@@ -2,15 +2,16 @@
 import { Elysia } from "elysia";
 import type { Service } from "../../service/service";
 import type { Replies } from "../http/replies";
-import { callOptions, requestState } from "../http/requests";
+import { changeOptions, requestState } from "../http/requests";
 import { TimeoutQuery } from "../request-schemas";
 import { changeProblems, responseJson, UpgradeAnswer } from "../schemas";
 
 export const upgradeRoutes = (service: Service, replies: Replies) =>
   new Elysia({ normalize: false }).decorate(requestState).post(
     "/v1/cluster/upgrade/finish",
-    async ({ credentials, query }) => {
-      const result = await service.call(credentials, { kind: "finishUpgrade" }, callOptions(query));
+    async ({ credentials, query, request }) => {
+      const options = changeOptions(query, request);
+      const result = await service.call(credentials, { kind: "finishUpgrade" }, options);
       return replies.json(responseJson(UpgradeAnswer, result));
     },
     {
