@@ -1,9 +1,5 @@
-/** The operations of a transaction that add and change the jobs of a queue. */
-import { JOB_LEVEL } from "../../model/levels";
 import { queueKey } from "../../model/queue/keys";
 import { formatTtl } from "../arguments/ttl";
-import type { Calls } from "../calls/calls";
-import { BalsaError, isClientError } from "../model/errors";
 import type { NewValue } from "../model/values";
 import { type Access, keyAccess } from "../order/call-index";
 
@@ -83,20 +79,4 @@ export function jobOperationAccesses(name: string, operation: unknown): Access[]
   const { id, queue } = Object(operation);
   const own = typeof id === "string" ? [jobAccess(queue, id, true)] : [];
   return name === "add_job" ? [...tailAccesses(queue), ...own] : own;
-}
-
-/**
- * Returns `not_enabled` if a request on a queue has failed because the node is too old to know it.
- * Returns any other error unchanged.
- */
-export function explainOldNode<Thrown>(calls: Calls, error: Thrown): Thrown {
-  if (!isClientError(error)) return error;
-  const { code, facts } = error;
-  const level = calls.supportOf(facts.endpoint).announcement?.level ?? JOB_LEVEL;
-  const isUnknownRoute = code === "not_found" || code === "method_not_allowed";
-  if (!isUnknownRoute && !(code === "invalid_request" && level < JOB_LEVEL)) return error;
-  const detail =
-    `job queues need cluster level ${JOB_LEVEL}: ` +
-    `upgrade all nodes before their clients (${facts.detail})`;
-  return new BalsaError("not_enabled", { ...facts, detail }) as Thrown;
 }

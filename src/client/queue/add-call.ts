@@ -11,7 +11,7 @@ import { storable } from "../arguments/storable";
 import { errorOfRepeat } from "../calls/repeats";
 import { isCached } from "../calls/retry-state";
 import { invalidRequestError } from "../http/error-mapping";
-import { explainOldNode } from "../keys/job-operations";
+import { explainOldNode } from "../keys/old-nodes";
 import { isJson, valueMembers } from "../keys/txn";
 import { BalsaError, type ClientError, isClientError } from "../model/errors";
 import { JsonText, type NewValue } from "../model/values";

@@ -5,7 +5,7 @@ import type { Calls } from "../calls/calls";
 import type { CallOptions } from "../http/call";
 import { invalidRequestError } from "../http/error-mapping";
 import { type ApiRequest, jsonRequest } from "../http/requests";
-import { explainOldNode } from "../keys/job-operations";
+import { explainOldNode } from "../keys/old-nodes";
 import { isObject, type Shape } from "../model/checks";
 import {
   isJobsAnswer,

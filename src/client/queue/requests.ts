@@ -3,8 +3,8 @@ import type { EventSourceMessage } from "eventsource-parser";
 import type { Calls } from "../calls/calls";
 import type { Lease } from "../coordination/renewed-lease";
 import type { CallOptions } from "../http/call";
-import { explainOldNode } from "../keys/job-operations";
 import type { KeyCalls } from "../keys/key-calls";
+import { explainOldNode } from "../keys/old-nodes";
 import type { EventOptions } from "../model/events";
 import {
   type EventStream,

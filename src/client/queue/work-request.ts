@@ -2,7 +2,7 @@
 import { utf8Length } from "../../base/bytes";
 import type { Call, CallOptions } from "../http/call";
 import { jsonRequest } from "../http/requests";
-import { explainOldNode } from "../keys/job-operations";
+import { explainOldNode } from "../keys/old-nodes";
 import { BATCHED_BYTES_MAX, BATCHED_LENGTH_MAX } from "../model/limits";
 import { isWorkAnswer, type WorkAnswer } from "../model/responses";
 import type { QueueRef } from "./requests";

@@ -151,5 +151,5 @@ test("a transfer that was interrupted on an isolated node does not happen later"
   // These writes wait for the leader in node 1, like the transfer.
   for (const value of "abc") await folder.balsa(`set a ${value} --endpoints ${folder.address(1)}`);
   const status = await (await fetch(`http://${folder.address(1)}/cluster/status`)).json();
-  expect(status.leader_id).toBeOneOf([2, 3]);
+  expect(status.leader.id).toBeOneOf([2, 3]);
 });

@@ -5,10 +5,11 @@ import { invalidRequest } from "../../../model/errors";
 import { KEY_TTL_MS_MAX, KEY_TTL_MS_MIN } from "../../../model/limits";
 import { KEEP_TTL, type PutTtl } from "../../../model/txn";
 
-const TTL_RULE = "ttl must be a duration from 1ms to 285 years, such as 500ms, 30m or 90d";
+const ruleFor = (field: string): string =>
+  `${field} must be a duration from 1ms to 285 years, such as 500ms, 30m or 90d`;
 
-export const ttlSchema = (description: string) =>
-  Type.String({ pattern: DURATION_PATTERN, error: TTL_RULE, description, examples: ["30m"] });
+export const ttlSchema = (description: string, field = "ttl") =>
+  Type.String({ pattern: DURATION_PATTERN, error: ruleFor(field), description, examples: ["30m"] });
 
 export const KEEP_TTL_DESCRIPTION =
   "Keeps the key's expiry time or lease. An absent key gets `ttl`, or else `key_not_found`.";
@@ -21,10 +22,10 @@ export const ttlFields = {
 };
 
 /** Throws `invalid_request`. */
-export function readTtlMs(ttl: string): number {
+export function readTtlMs(ttl: string, field = "ttl"): number {
   const ttlMs = parseDurationMs(ttl);
   if (ttlMs !== null && ttlMs >= KEY_TTL_MS_MIN && ttlMs <= KEY_TTL_MS_MAX) return ttlMs;
-  throw invalidRequest(TTL_RULE);
+  throw invalidRequest(ruleFor(field));
 }
 
 /** Reads `ttlFields`. Throws `invalid_request`. */
