@@ -1,6 +1,8 @@
 /** The local cluster across restarts, crashes of its supervisors and membership changes. */
 import { expect, test } from "bun:test";
+import { EVENT_MS_MAX } from "../../support/timeouts";
 import { until } from "../../support/until";
+import { eventually } from "../harness/deadline";
 import { DevFolder } from "../harness/dev-folder";
 import { freeDevPort } from "../harness/ports";
 
@@ -142,6 +144,13 @@ test("a transfer that was interrupted on an isolated node does not happen later"
   await folder.start(`src/balsa.sh dev --port ${folder.port}`).prints(/ready in/);
   await folder.balsa("transfer 2");
   await folder.balsa("dev isolate 1");
+  const leaderOfNode1 = async () =>
+    (await (await fetch(`http://${folder.address(1)}/cluster/status`)).json()).leader;
+  await eventually(
+    "the loss of the leader",
+    EVENT_MS_MAX,
+    async () => (await leaderOfNode1()) === null || null,
+  );
   const url = `http://${folder.address(1)}/v1/cluster/transfer-leadership?timeout=60s`;
   const signal = AbortSignal.timeout(3_000);
   await expect(fetch(url, { method: "POST", body: '{"to":1}', signal })).rejects.toThrow(
@@ -150,6 +159,5 @@ test("a transfer that was interrupted on an isolated node does not happen later"
   await folder.balsa("dev heal");
   // These writes wait for the leader in node 1, like the transfer.
   for (const value of "abc") await folder.balsa(`set a ${value} --endpoints ${folder.address(1)}`);
-  const status = await (await fetch(`http://${folder.address(1)}/cluster/status`)).json();
-  expect(status.leader.id).toBeOneOf([2, 3]);
+  expect((await leaderOfNode1()).id).toBeOneOf([2, 3]);
 });
