@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { mkdtempDisposableSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, mkdtempDisposableSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { BackupDirectory } from "../../src/platform/backup-directory";
@@ -10,6 +10,7 @@ test("backups fail while the remembered mount point is an ordinary directory", a
   const directory = new BackupDirectory(join(share, "balsa"), mountFile);
   writeFileSync(mountFile, share);
   await expect(directory.list("")).rejects.toThrow(`nothing is mounted at ${share}`);
+  expect(existsSync(share)).toBe(false);
   rmSync(mountFile);
   expect(await directory.list("")).toEqual([]);
   expect(share).toStartWith(readFileSync(mountFile, "utf8"));

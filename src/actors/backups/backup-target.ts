@@ -3,6 +3,8 @@ export interface BackupTarget {
   /** The path or URL, for log lines. */
   readonly location: string;
   /** Returns the names of all files that start with `prefix`. */
+  /** Remembers the mount point of a directory, and throws if an earlier one is not mounted. */
+  checkMount?(): Promise<void>;
   list(prefix: string): Promise<readonly string[]>;
   /**
    * Stores a file atomically: `name` appears only once all chunks are durable, and never if

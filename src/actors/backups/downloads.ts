@@ -18,8 +18,8 @@ import {
 } from "../../model/shares";
 import type { PinnedImage } from "../../model/store-image";
 import type { KvReader } from "../../store/kv/kv-reader";
+import { Budget, type Hold } from "../admission/budget";
 import { every, type Interval, type Module } from "../raft/module";
-import { Budget, type Hold } from "../requests/budget";
 import type { Clock } from "../runtime/clock";
 import type { BackupSource } from "./backup-source";
 

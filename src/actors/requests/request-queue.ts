@@ -25,11 +25,11 @@ import {
 } from "../../model/errors";
 import type { BudgetUsage, Holder, Requester } from "../../model/shares";
 import { NO_ACCOUNT, type NodeId } from "../../model/types";
+import type { AdmissionLimits } from "../admission/wait-list";
 import type { Module } from "../raft/module";
 import type { RoleStatus } from "../raft/raft.actor";
 import type { Clock } from "../runtime/clock";
 import type { Deadline, Deadlines } from "../runtime/deadlines";
-import type { AdmissionLimits } from "./admission";
 import { Batcher } from "./batcher";
 import type { PeerRequests } from "./peer-requests";
 import type { RequestTimings, TimedRequest } from "./request-timings";
@@ -293,7 +293,8 @@ export abstract class RequestQueue<Request extends QueuedRequest<Result>, Result
   #flush(): void {
     this.#isFlushDue = false;
     for (const pending of this.#dropsAbandoned ? this.waiting : []) {
-      if (pending.request.requester?.hasGone) this.settle(pending, connectionClosed("change"));
+      if (pending.request.requester?.isDisconnected)
+        this.settle(pending, connectionClosed("change"));
     }
     if (this.waiting.size === 0) return;
     const route = this.parts.route();

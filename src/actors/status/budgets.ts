@@ -19,7 +19,7 @@ export const listBudgets = ({
   reads.usage("reads"),
   admission.mediumBodies.memory.usage(),
   reads.mediumResponses.memory.usage(),
-  admission.slots.memory.usage(),
+  admission.largeBodies.memory.usage(),
   reads.responses.memory.usage(),
   watches.slots.usage(),
   watches.memory.usage(),

@@ -1,10 +1,14 @@
 /**
- * The admission queues of writes. A front end must pass one before it reads a medium or large body,
- * and before a small write unless `slots.isOpen`.
+ * The admission queues of writes. A front end needs memory before it reads a medium or large body.
+ * Every write needs a slot, for which it waits unless `slots.isOpen`.
  */
 import type { BudgetUsage } from "../../model/shares";
+import { LargeTransfers } from "../admission/large-transfers";
+import { MediumTransfers } from "../admission/medium-transfers";
+import type { MemoryQueue } from "../admission/memory-queue";
+import { SlotQueue } from "../admission/slot-queue";
+import type { AdmissionLimits, AdmissionParts } from "../admission/wait-list";
 import type { Module } from "../raft/module";
-import { Admission, type AdmissionLimits, type AdmissionOptions } from "../requests/admission";
 import { queueFullError } from "../requests/request-queue";
 
 /** A write occupies a slot for as long as it is in this queue. */
@@ -13,51 +17,42 @@ interface WriteQueue {
   usage(name: "writes"): BudgetUsage;
 }
 
-export interface WriteAdmissionOptions extends Pick<AdmissionOptions, "clock" | "deadlines"> {
+export interface WriteAdmissionOptions extends AdmissionParts {
   readonly limits: AdmissionLimits & { readonly proposalsMax: number };
 }
 
 export class WriteAdmission implements Module {
-  /** Grants the slots of the write queue, and the memory of large bodies. */
-  readonly slots: Admission;
-  /** Grants the memory of medium bodies. Their writes need a slot afterwards. */
-  readonly mediumBodies: Admission;
+  readonly slots: SlotQueue;
+  readonly mediumBodies: MemoryQueue;
+  readonly largeBodies: MemoryQueue;
   readonly #limits: AdmissionLimits;
 
   /** `queue` is a function because the write queue is built later: its own writes wait here too. */
   constructor({ clock, deadlines, limits }: WriteAdmissionOptions, queue: () => WriteQueue) {
-    const noSlot = queueFullError("writes", limits.proposalsMax, "not_applied");
-    const common = { clock, deadlines, limits, noSlot };
+    const common = { clock, deadlines, limits, buffered: { bytes: 0 } };
+    const outcome = "not_applied";
     this.#limits = limits;
-    this.slots = new Admission({
+    this.slots = new SlotQueue({
       ...common,
-      budget: "large_requests",
+      noSlot: queueFullError("writes", limits.proposalsMax, outcome),
       freeSlots: () => queue().free,
       slotHolders: () => queue().usage("writes").holders,
-      sibling: () => this.mediumBodies,
     });
-    this.mediumBodies = new Admission({
-      ...common,
-      budget: "medium_requests",
-      freeSlots: () => Number.POSITIVE_INFINITY,
-      sibling: () => this.slots,
-    });
+    this.mediumBodies = new MediumTransfers({ ...common, budget: "medium_requests", outcome });
+    this.largeBodies = new LargeTransfers({ ...common, budget: "large_requests", outcome });
   }
 
-  /** The number of writes that wait in either queue. */
+  /** The number of writes that wait in any queue. */
   get waiting(): number {
-    return this.slots.waiting + this.mediumBodies.waiting;
+    return this.slots.waiting + this.mediumBodies.waiting + this.largeBodies.waiting;
   }
 
-  /** Returns the queue in which a body of this size waits. */
-  queueFor(bodyBytes: number): Admission {
-    const { smallBytesMax, uncountedBytesMax } = this.#limits;
-    const isMedium = bodyBytes > uncountedBytesMax && bodyBytes <= smallBytesMax;
-    return isMedium ? this.mediumBodies : this.slots;
+  /** Returns the queue in which a medium or large body waits. */
+  queueFor(bodyBytes: number): MemoryQueue {
+    return bodyBytes <= this.#limits.smallBytesMax ? this.mediumBodies : this.largeBodies;
   }
 
   stop(): void {
-    this.slots.stop();
-    this.mediumBodies.stop();
+    for (const queue of [this.slots, this.mediumBodies, this.largeBodies]) queue.stop();
   }
 }

@@ -78,11 +78,11 @@ describe("a transfer to a frozen node", () => {
 
 test.each([true, false])(
   "a waiting change is dropped only if its client has gone: %p",
-  (hasGone) => {
+  (isDisconnected) => {
     const { leader, sim, target } = settled("abandoned");
     sim.isolate(target);
     sim.run(2000);
-    const requester = { holder: 0, hasGone: false };
+    const requester = { holder: 0, isDisconnected: false };
     const results = [];
     const change = { kind: "add", id: 9, peerAddress: "nine:9080", stays: true };
     for (const request of [
@@ -95,13 +95,13 @@ test.each([true, false])(
       );
     }
     sim.run(500);
-    requester.hasGone = hasGone;
+    requester.isDisconnected = isDisconnected;
     sim.heal();
     sim.run(10_000);
     const hasChanged = [
       sim.leader() !== leader,
       inspect(leader).raft.configuration.learners.length > 0,
     ];
-    expect([results.length, ...hasChanged]).toEqual([2, !hasGone, !hasGone]);
+    expect([results.length, ...hasChanged]).toEqual([2, !isDisconnected, !isDisconnected]);
   },
 );

@@ -1,5 +1,5 @@
 import { describe, expect, mock, test } from "bun:test";
-import { Budget, SHORTAGE_REPORT_MS } from "../../../src/actors/requests/budget";
+import { Budget, SHORTAGE_REPORT_MS } from "../../../src/actors/admission/budget";
 import { Reads } from "../../../src/actors/requests/reads";
 import { BatchPace, OPERATIONS_PER_TURN_MAX } from "../../../src/api/rest/batch/pace";
 import { fitsShare, mayDisplace } from "../../../src/model/shares";

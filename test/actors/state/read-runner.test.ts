@@ -108,7 +108,7 @@ test("postponed reads get a slice per turn, and are dropped if their client has 
   const { clock, done, expectIdle, read, results, runner, searchOf } = running();
   for (let count = 0; count < 3; count++) read({ units: 40 });
   const start = mock(() => searchOf({ units: 40 }));
-  runner.read(start, { dueMs: 1000, requester: { isDisconnected: true } }, done);
+  runner.read(start, { dueMs: 1000, requester: { isAbandonedRead: true } }, done);
   for (let count = 0; count < 6; count++) read({ units: 40 });
   const served = Array(3).fill({ isLazy: false });
   for (const expected of [served, ["invalid_request", ...served], served]) {

@@ -1,12 +1,15 @@
 /** The budget for unread events counts a shared event once, and aborts stalled streams first. */
 import { expect, test } from "bun:test";
-import { STALL_MS } from "../../../src/actors/requests/budget";
+import { STALL_MS } from "../../../src/actors/admission/budget";
 import { defaultStreamLimits, StreamBudgets } from "../../../src/actors/watches/stream-budgets";
 import { FakeClock } from "../../support/fake-clock";
 
 function buffers() {
   const clock = new FakeClock();
-  const budgets = new StreamBudgets(clock, { ...defaultStreamLimits, watchBufferBytesMax: 1000 });
+  const budgets = new StreamBudgets({
+    clock,
+    limits: { ...defaultStreamLimits, watchBufferBytesMax: 1000 },
+  });
   const aborted = [];
   const open = (name, holder = name) => budgets.meterBuffer(holder, () => aborted.push(name));
   const used = () => budgets.usage().find(({ name }) => name === "watch_buffers").used;

@@ -1,7 +1,7 @@
 /** Bursts on the etcd port wait through flow control, within the budgets, and starve no one. */
 import { expect, spyOn, test } from "bun:test";
 import { gzipSync } from "node:zlib";
-import { STALL_MS } from "../../../src/actors/requests/budget";
+import { STALL_MS } from "../../../src/actors/admission/budget";
 import { Gateway } from "../../../src/api/etcd/gateway";
 import { messageMemory } from "../../../src/api/etcd/message-memory";
 import { encode } from "../../../src/api/etcd/protocol/binary";
@@ -10,6 +10,7 @@ import { DEFAULT_WINDOW } from "../../../src/api/grpc/h2/frames";
 import {
   CALL_BYTES,
   CALLS_MIN,
+  CALLS_USUAL,
   CreditPool,
   NARROW_WINDOW,
   WIDE_WINDOW_BYTES,
@@ -455,7 +456,7 @@ test.each([1, 2, 3])("a mixed burst with cancellations loses no call (seed %i)",
 });
 
 test("the initial window is wide only with credit, and while few calls wait", async () => {
-  const made = bursting({}, new CreditPool(3 * WIDE_WINDOW_BYTES));
+  const made = bursting({}, new CreditPool(3.5 * WIDE_WINDOW_BYTES));
   const [first, second] = [made.connect(), made.connect()];
   for (const client of [first, second]) client.call("KV/Put", put(10_000));
   await made.finish(first, second);
@@ -471,5 +472,6 @@ test("the initial window is wide only with credit, and while few calls wait", as
   expect(statusesOf(first)).toEqual([STATUS.OK]);
 
   for (const _ of times(2, Number)) first.frames.connection.isAlive();
-  expect(made.pool.freeBytes).toBe(made.pool.capacity);
+  const idleCalls = 2 * (CALLS_USUAL - CALLS_MIN);
+  expect(made.pool.freeBytes).toBe(made.pool.capacity - idleCalls * CALL_BYTES);
 });

@@ -2,7 +2,7 @@
 
 import { expect, test } from "bun:test";
 import { gzipSync } from "node:zlib";
-import { STALL_MS } from "../../../src/actors/requests/budget";
+import { STALL_MS } from "../../../src/actors/admission/budget";
 import { Gateway } from "../../../src/api/etcd/gateway";
 import { encode } from "../../../src/api/etcd/protocol/binary";
 import { STATUS } from "../../../src/api/grpc/calls";

@@ -12,7 +12,7 @@ test.each([
   ["a lazy", lazyView(EVENTS)],
   ["an ordinary", EVENTS],
 ])("%s response is sliced while an unsent line uses the memory", async (_, events) => {
-  const memory = new LineMemory(testEtcd({ limits: { watchBufferBytesMax: 500_000 } }).service);
+  const memory = new LineMemory(testEtcd({ limits: { gatewayLineBytesMax: 500_000 } }).service);
   async function* responses() {
     yield { events };
   }

@@ -1,7 +1,7 @@
 /** A gzipped message counts toward the budget with the size that it expands to. */
 import { expect, test } from "bun:test";
 import { gzipSync } from "node:zlib";
-import { Budget } from "../../../src/actors/requests/budget";
+import { Budget } from "../../../src/actors/admission/budget";
 import { encode } from "../../../src/api/etcd/protocol/binary";
 import { ERROR, FLAG, FRAME, FRAME_BYTES_MAX } from "../../../src/api/grpc/h2/frames";
 import { MESSAGE_BYTES_MAX } from "../../../src/api/grpc/message-stream";

@@ -159,7 +159,7 @@ export class TestNode {
         if (name === "status") return status;
         const member = real[name];
         if (typeof member !== "function") return member;
-        if (name === "execute" || name === "watch" || name === "admit") {
+        if (["execute", "watch", "admit", "awaitSlot"].includes(name)) {
           return (request, context, ...rest) => {
             const done = rest.pop();
             const { account, timeoutMs } = Object(context);

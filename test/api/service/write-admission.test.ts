@@ -17,8 +17,9 @@ function admitting(isOpen: boolean, delayMs = 0) {
     nowMs += delayMs;
     done(() => steps.push("released"));
   };
+  const awaitSlot = (waitMs, requester, done) => admit(0, waitMs, requester, {}, done);
   const { call, node } = testService({ clock, timeoutMs: 1000 });
-  Object.assign(node.overrides, { admit, admitsWrites: isOpen });
+  Object.assign(node.overrides, { admit, awaitSlot, admitsWrites: isOpen });
   return { call, steps };
 }
 

@@ -1,6 +1,7 @@
 /** Bugs in the fair shares of a node's budgets. */
-import { OWN_STALL_MS } from "../../../src/actors/requests/admission";
-import { Budget } from "../../../src/actors/requests/budget";
+
+import { Budget } from "../../../src/actors/admission/budget";
+import { OWN_STALL_MS } from "../../../src/actors/admission/memory-queue";
 import { OWNER_LEVEL } from "../../../src/model/levels";
 import { endpointOf } from "../../../src/simulation/clients/client-network";
 import { BUDGET_SHARES } from "../check-names";

@@ -73,7 +73,7 @@ async function survive(group: MemoryGroup, apiPort: number, etcdPort: number, si
       const startMs = performance.now();
       let peakBytes = 0;
       const sampler = setInterval(() => {
-        peakBytes = Math.max(peakBytes, group.anonymousBytes);
+        peakBytes = Math.max(peakBytes, group.bytesWithSockets);
       }, 20);
       const burst = runBurst({ api, kind, valueBytes, apiPort, etcdPort, ...size });
       const statuses = await burst.finally(() => clearInterval(sampler));

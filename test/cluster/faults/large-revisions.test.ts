@@ -214,7 +214,7 @@ describe.skipIf(!canLimitMemory).each(SCENARIOS)("%s", (title, frontEnds, play) 
       const flags = ["--etcd", `127.0.0.1:${etcd}`];
       let peakBytes = 0;
       const sampler = setInterval(() => {
-        peakBytes = Math.max(peakBytes, group.anonymousBytes);
+        peakBytes = Math.max(peakBytes, group.bytesWithSockets);
       }, 20);
       try {
         await withCluster({ size: 1, flags, wrapper: () => group.wrapper }, async (cluster) => {

@@ -21,6 +21,8 @@ export class MemoryGroup {
     try {
       const file = this.#isVersion1 ? "memory.limit_in_bytes" : "memory.max";
       writeFileSync(join(this.#path, file), `${limitBytes}`, { flag: "r+" });
+      // Version 1 counts socket buffers only if they have a limit, which this one never reaches.
+      if (this.#isVersion1) writeFileSync(this.#socketFile("limit"), `${2 ** 40}`, { flag: "r+" });
     } catch (error) {
       this.remove();
       throw error;
@@ -43,9 +45,21 @@ export class MemoryGroup {
     return this.#count("memory.stat", this.#isVersion1 ? "rss" : "anon");
   }
 
+  /** That memory and the socket buffers, which version 2 counts toward the limit. */
+  get bytesWithSockets(): number {
+    const socketBytes = this.#isVersion1
+      ? Number(readFileSync(this.#socketFile("usage"), "utf8"))
+      : this.#count("memory.stat", "sock");
+    return this.anonymousBytes + socketBytes;
+  }
+
   /** The group must be empty. */
   remove(): void {
     if (existsSync(this.#path)) rmdirSync(this.#path);
+  }
+
+  #socketFile(kind: "limit" | "usage"): string {
+    return join(this.#path, `memory.kmem.tcp.${kind}_in_bytes`);
   }
 
   #count(file: string, name: string): number {

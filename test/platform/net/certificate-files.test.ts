@@ -78,6 +78,16 @@ describe("certificate files", () => {
     }
   });
 
+  test("of the API are not replaced by ones without the advertised host", async () => {
+    const [old, other] = ["10.0.0.1", "10.0.0.2"].map((host) => credentialsOf({ hosts: [host] }));
+    const { files, log, write } = station(old, { use: "api", node: undefined, host: "10.0.0.1" });
+    write(other);
+    await files.poll();
+    await files.poll();
+    expect(files.credentials.cert).toBe(old.cert);
+    expect(log.at(-1)).toContain("not valid for 10.0.0.1");
+  });
+
   const old = lasting(30);
   const half = theirs.certificate.slice(0, 200);
   const wrong: readonly (readonly [what: string, files: Partial<Credentials>, reason: string])[] = [

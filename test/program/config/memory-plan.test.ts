@@ -2,6 +2,7 @@ import { expect, test } from "bun:test";
 import { defaultLimits } from "../../../src/actors/limits";
 import { describeAddressSpaceLimit, detectMemoryLimit } from "../../../src/platform/memory";
 import { deriveQuota, planMemory, warnOfLargeQuota } from "../../../src/program/config/memory-plan";
+import { sizePools, sumPools } from "../../../src/program/config/memory-pools";
 import { readTuning } from "../../../src/program/config/tuning-config";
 
 const MiB = 2 ** 20;
@@ -78,6 +79,15 @@ test("buffers shrink only under a small memory limit", () => {
   expect(Math.floor(limits.watchBytesMax / MiB)).toBe(21);
   expect(storeLimits.recentBytesMax).toBe(4 * MiB);
 });
+
+test.each([512, 1_024, 4_096])(
+  "at %d MiB, the pools of each load fit into the spare copies",
+  (size) => {
+    const loads = ["writes", "reads", "watches", "backups"];
+    const largest = Math.max(...loads.map((load) => sumPools(sizePools(size * MiB), load)));
+    expect(largest).toBeWithin(size * MiB * 0.25, 2 * deriveQuota(size * MiB) + 1);
+  },
+);
 
 test.each([
   [256, 100_000, 1_024],

@@ -1,8 +1,8 @@
 /** One caller exhausts a budget of the REST API, and another one still gets its share. */
 
 import { describe, expect, test } from "bun:test";
-import { OWN_STALL_MS } from "../../../../src/actors/requests/admission";
-import { STALL_MS } from "../../../../src/actors/requests/budget";
+import { STALL_MS } from "../../../../src/actors/admission/budget";
+import { OWN_STALL_MS } from "../../../../src/actors/admission/memory-queue";
 import type { AuditRecord } from "../../../../src/api/service/service";
 import { INSPECTION_STREAMS_MAX } from "../../../../src/model/limits";
 import { healthyDiagnostics, stubMonitor } from "../../../observe/static-diagnostics";
@@ -253,10 +253,10 @@ describe("medium requests", () => {
 
   test("share the limit for waiting bodies with large ones, but keep a part of it", async () => {
     const { as, node, setLarge } = shared({ largeBytesMax: 1, waitingBytesMax: 200_000 });
-    const { mediumBodies, slots } = inspect(node.simulated).admission;
+    const { largeBodies, mediumBodies } = inspect(node.simulated).admission;
     const thaw = node.freeze();
     const large = [setLarge("hog"), setLarge("hog")];
-    await until(() => slots.waiting === 2);
+    await until(() => largeBodies.waiting === 2);
     const init = { method: "PUT", body: value, headers: { "content-length": `${value.length}` } };
     const medium = [1, 2, 3, 4].map(() => as("hog", "/v1/kv/k", init));
     expect([(await medium[3]).status, mediumBodies.waiting]).toEqual([429, 2]);

@@ -138,9 +138,10 @@ describe("the HTTP server", () => {
     const put = (body: Uint8Array<ArrayBuffer> | ReadableStream) =>
       fetch(`${url}/v1/kv/k`, { method: "PUT", body });
     const known = await put(big);
-    expect([known.status, await known.text()]).toEqual([413, ""]);
+    const problem = { status: 413, code: "too_large", limit: BODY_BYTES_MAX };
+    expect(await known.json()).toMatchObject({ ...problem, actual: big.length });
     const streamed = await put(new Blob([big]).stream());
-    expect([streamed.status, await streamed.text()]).toEqual([413, ""]);
+    expect(await streamed.json()).toMatchObject(problem);
     const atLimit = await put(big.subarray(1));
     expect(await atLimit.json()).toMatchObject({ code: "too_large", actual: BODY_BYTES_MAX });
     expect(node.entries).toEqual([]);

@@ -153,7 +153,7 @@ export function openSenders(node: TestNode, requestLimits: RequestLimits) {
   const at = { host: "127.0.0.1", port: 0 };
   const calls = etcdCalls(service);
   const gateway = new Gateway(service, calls);
-  const apiPort = listenApi(api, at, null, requestLimits);
+  const apiPort = listenApi(api, at);
   const etcdPort = listenEtcd({
     at,
     calls,

@@ -1,10 +1,9 @@
 import { describe, expect, test } from "bun:test";
-import {
-  Admission,
-  defaultAdmissionLimits,
-  OWN_STALL_MS,
-} from "../../../src/actors/requests/admission";
-import { STALL_MS } from "../../../src/actors/requests/budget";
+import { STALL_MS } from "../../../src/actors/admission/budget";
+import { LargeTransfers } from "../../../src/actors/admission/large-transfers";
+import { OWN_STALL_MS } from "../../../src/actors/admission/memory-queue";
+import { SlotQueue } from "../../../src/actors/admission/slot-queue";
+import { defaultAdmissionLimits } from "../../../src/actors/admission/wait-list";
 import { Deadlines } from "../../../src/actors/runtime/deadlines";
 import { turnsOf } from "../../../src/base/turns";
 import { overloaded, RequestError } from "../../../src/model/errors";
@@ -13,45 +12,47 @@ import { FakeClock } from "../../support/fake-clock";
 
 const MIB = 2 ** 20;
 
-/** An admission with a budget of 2 MiB. Each admitted request takes a slot and keeps it. */
+/** A queue for slots, and one with a budget of 2 MiB. An admitted request keeps what it gets. */
 function admitting(free, limits = {}, budget = "large_requests") {
   const clock = new FakeClock();
   const slots = { free, holders: [{ holder: "hog", amount: 10 }] };
-  const admission = new Admission({
+  const parts = {
     clock,
     deadlines: new Deadlines(clock),
     limits: { ...defaultAdmissionLimits, largeBytesMax: 2 * MIB, ...limits },
+  };
+  const admission = new SlotQueue({
+    ...parts,
     freeSlots: () => slots.free,
     slotHolders: () => slots.holders,
     noSlot: overloaded("no slot"),
-    budget,
   });
+  const large = new LargeTransfers({ ...parts, budget, outcome: null });
   const admitted = [];
   const rejected = [];
   const releases = [];
-  const acquire = (name, bytes = 0, byMs = 5000, holder = undefined) =>
-    admission.acquire(
-      bytes,
-      byMs,
-      (end) => {
-        if (end instanceof RequestError) {
-          const detail = end.message.includes("large requests") ? "no memory" : end.message;
-          const reason = end.code === "overloaded" ? detail : end.code;
-          rejected.push(`${name}: ${reason} at ${clock.nowMs()}`);
-          return;
-        }
-        slots.free -= 1;
-        admitted.push(name);
-        releases.push(end);
-      },
-      holder === undefined ? undefined : { holder },
-    );
+  const acquire = (name, bytes = 0, byMs = 5000, holder = undefined) => {
+    const admit = (end) => {
+      if (end instanceof RequestError) {
+        const detail = end.message.includes("large requests") ? "no memory" : end.message;
+        const reason = end.code === "overloaded" ? detail : end.code;
+        rejected.push(`${name}: ${reason} at ${clock.nowMs()}`);
+        return;
+      }
+      if (bytes === 0) slots.free -= 1;
+      admitted.push(name);
+      releases.push(end);
+    };
+    const requester = holder === undefined ? undefined : { holder };
+    if (bytes === 0) admission.acquire(byMs, admit, requester);
+    else large.acquire(bytes, byMs, admit, requester);
+  };
   const freeSlots = (count) => {
     slots.free += count;
     admission.admitSoon();
     clock.settle();
   };
-  return { acquire, admission, admitted, clock, freeSlots, rejected, releases, slots };
+  return { acquire, admission, admitted, clock, freeSlots, large, rejected, releases, slots };
 }
 
 describe("small requests", () => {
@@ -61,7 +62,7 @@ describe("small requests", () => {
     const rejectedMs = [];
     const reject = () => rejectedMs.push(clock.nowMs());
     for (let count = 0; count < 4; count++)
-      admission.acquire(0, 5000, reject, { holder: "a" }, { isPaced: true });
+      admission.acquire(5000, reject, { holder: "a", isPaced: true });
     clock.advance(5000);
     expect(rejectedMs).toEqual([0, 5000, 5000, 5000]);
   });
@@ -76,7 +77,7 @@ describe("small requests", () => {
       paced.push(result instanceof RequestError ? "refused" : "admitted");
     };
     for (let count = 0; count < 100; count++)
-      admission.acquire(0, 60_000, admit, { holder: "abcd"[count % 4] }, { isPaced: true });
+      admission.acquire(60_000, admit, { holder: "abcd"[count % 4], isPaced: true });
     for (const name of ["x", "y", "z"]) acquire(name, 0, 5000, holder);
     for (let count = 0; count < 6; count++) freeSlots(1);
     expect([admitted, rejected]).toEqual([["x", "y", "z"], []]);
@@ -105,7 +106,7 @@ describe("small requests", () => {
 
   test("get a slot that an admitted request did not take", () => {
     const { acquire, admission, admitted, clock } = admitting(1);
-    admission.acquire(0, 5000, () => {});
+    admission.acquire(5000, () => {});
     acquire("a");
     clock.settle();
     expect(admitted).toEqual(["a"]);
@@ -132,7 +133,7 @@ describe("small requests", () => {
     clock.settle();
     acquire("b", MIB);
     expect(admission.isOpen).toBe(true);
-    acquire("small", defaultAdmissionLimits.smallBytesMax);
+    acquire("small");
     clock.settle();
     expect(admitted).toEqual(["a", "small"]);
   });
@@ -160,16 +161,6 @@ describe("large requests", () => {
     expect(admitted).toEqual(["a", "b", "c"]);
   });
 
-  test("need a slot too, and small ones do not starve them", () => {
-    const { acquire, admitted, clock, freeSlots } = admitting(0);
-    acquire("large", MIB);
-    acquire("small");
-    clock.settle();
-    expect(admitted).toEqual([]);
-    freeSlots(1);
-    expect(admitted).toEqual(["large"]);
-  });
-
   test("are measured on admission if their size can change", () => {
     const { acquire, admitted, clock } = admitting(10);
     let bytes = 1;
@@ -181,26 +172,26 @@ describe("large requests", () => {
   });
 
   test("are rejected at once while the waiting ones have buffered waitingBytesMax", () => {
-    const { admission, clock } = admitting(10, { waitingBytesMax: 2 * MIB });
+    const { large, clock } = admitting(10, { waitingBytesMax: 2 * MIB });
     const results = [];
     const acquire = () =>
-      admission.acquire(2 * MIB, 5000, (end) => results.push(end.code), undefined, {
+      large.acquire(2 * MIB, 5000, (end) => results.push(end.code), undefined, {
         bufferedBytes: MIB,
       });
     for (let count = 0; count < 3; count++) acquire();
     expect(results).toEqual(["overloaded"]);
     clock.settle();
     acquire();
-    expect([results, admission.waiting]).toEqual([["overloaded", undefined], 2]);
+    expect([results, large.waiting]).toEqual([["overloaded", undefined], 2]);
   });
 
   test("displace as many of another caller as their buffers need", () => {
-    const { admission } = admitting(0, { waitingBytesMax: 8 * MIB });
+    const { large } = admitting(0, { waitingBytesMax: 8 * MIB });
     const waiting = new Map();
     const acquire = (holder, bufferedBytes) => {
       const id = {};
       waiting.set(id, bufferedBytes);
-      admission.acquire(2 * MIB, 5000, () => waiting.delete(id), { holder }, { bufferedBytes });
+      large.acquire(2 * MIB, 5000, () => waiting.delete(id), { holder }, { bufferedBytes });
     };
     for (let count = 0; count < 128; count++) acquire("grpc", MIB / 16);
     for (let count = 0; count < 4; count++) acquire("http", MIB);
@@ -210,14 +201,14 @@ describe("large requests", () => {
   });
 
   test("are not kept in memory by the queue once they are admitted", async () => {
-    const { admission, clock } = admitting(1000, { largeBytesMax: 100 * MIB });
+    const { large, clock } = admitting(1000, { largeBytesMax: 100 * MIB });
     const bodies = Array.from({ length: 200 }, () => {
       const body = {};
-      admission.acquire(MIB, 5000, () => body);
+      large.acquire(MIB, 5000, () => body);
       return new WeakRef(body);
     });
     clock.settle();
-    expect(admission.waiting).toBe(100);
+    expect(large.waiting).toBe(100);
     await Bun.sleep(0);
     Bun.gc(true);
     // The collector scans the stack conservatively, so it may keep a few.
@@ -309,10 +300,11 @@ describe("callers", () => {
 });
 
 test("stopping rejects waiting and later requests", () => {
-  const { acquire, admission, admitted, clock, rejected } = admitting(10);
+  const { acquire, admission, admitted, clock, large, rejected } = admitting(10);
   acquire("small");
   acquire("large", MIB);
   admission.stop();
+  large.stop();
   acquire("late");
   clock.advance(10_000);
   expect(rejected).toEqual(["small", "large", "late"].map((n) => `${n}: shutting_down at 0`));
@@ -320,14 +312,14 @@ test("stopping rejects waiting and later requests", () => {
 });
 
 test("large responses start no faster than their chunks are sent", () => {
-  const { admission, clock } = admitting(Infinity, { largeBytesMax: 100 * MIB }, "large_responses");
+  const { large, clock } = admitting(Infinity, { largeBytesMax: 100 * MIB }, "large_responses");
   const chunks = 3;
   const inProgress = [];
   const send = (left, release) =>
     left === 0 ? release() : turnsOf(clock).defer(() => send(left - 1, release));
   for (let count = 0; count < 100; count++) {
-    admission.acquire(MIB, 5000, (release) => {
-      inProgress.push(admission.memory.used / MIB);
+    large.acquire(MIB, 5000, (release) => {
+      inProgress.push(large.memory.used / MIB);
       send(chunks, release);
     });
   }
