@@ -87,6 +87,8 @@ const LARGE_READS = [
   "getMany of 10,000 keys",
   "getMany of 10,000 missing keys",
   "get of 1 MB of bytes",
+  "get of 100 KB of JSON",
+  "set of 100 KB of JSON",
 ];
 const JOB_CALLS = [
   "queue.get among 200,000 jobs",
@@ -328,7 +330,7 @@ const featureRows = (columns: Columns, metrics: readonly MetricName[], remark = 
 /** It has results of its own, because a short run can publish it. */
 export const FEATURE_TABLE: Table = {
   id: "features",
-  title: "Large reads and the job queue: one node, and Redis with BullMQ",
+  title: "Large calls and the job queue: one node, and Redis with BullMQ",
   rows: featureRows(ON_REDIS, ["perSecond"]),
   headlines: [],
 };

@@ -1,4 +1,4 @@
-/** Reads of many keys and of a large value on one node, beside one Redis. */
+/** Reads of many keys, and calls with large values, on one node, beside one Redis. */
 import type { Contender } from "../contenders";
 import type { Lab } from "../lab";
 import { startBesideRedis } from "./beside-redis";
@@ -7,6 +7,8 @@ const LOADS = [
   { name: "getMany of 10,000 keys", kind: "present" },
   { name: "getMany of 10,000 missing keys", kind: "missing" },
   { name: "get of 1 MB of bytes", kind: "bytes" },
+  { name: "get of 100 KB of JSON", kind: "getJson" },
+  { name: "set of 100 KB of JSON", kind: "setJson" },
 ] as const;
 
 export async function measureLargeReads(lab: Lab, contenders: readonly Contender[]): Promise<void> {

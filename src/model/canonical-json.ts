@@ -6,7 +6,7 @@
  * It runs while an entry is applied. `JSON.parse` cannot pause, and a megabyte of small objects
  * would delay heartbeats, so this parser works in slices. It also bounds the depth.
  */
-import { endOfString } from "../base/json/parts";
+import { endOfString } from "../base/json/scanner";
 import { type Sliced, sortInSlices } from "../base/sliced";
 import { JSON_DEPTH_MAX } from "./limits";
 import { fitsDouble } from "./strict-json";

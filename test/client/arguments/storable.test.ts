@@ -75,6 +75,8 @@ describe("a value that JSON would change is refused before anything is sent", ()
     ["a file", new Blob(["a"]), "value is an instance of Blob"],
     ["an instance without members", new Secret(), "value is an instance of Secret"],
     ["an invalid Date", { at: new Date(Number.NaN) }, "value.at is an invalid Date"],
+    ["a JsonText within JSON", { id: new JsonText("1.0") }, "value.id is JSON text inside"],
+    ["raw JSON", [JSON.rawJSON("1.0")], "value[0] is JSON text inside"],
     ["bytes within JSON", { logo: new Uint8Array(2) }, "value.logo is an instance of Uint8Array"],
     ["an ArrayBuffer", new ArrayBuffer(2), "value is an instance of ArrayBuffer"],
     ["numbers of several bytes", new Float64Array(2), "value is an instance of Float64Array"],

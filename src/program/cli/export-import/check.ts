@@ -56,12 +56,15 @@ export async function checkRecords(context: Context, input: Buffer): Promise<Che
   );
   for (const record of records.scan()) {
     checkMemory();
-    const { bytes, identity, key, line, value, valueBytes } = record;
+    const { bytes, identity, key, line, valueBytes } = record;
     const index = indexOfKey.size;
     if (bytes > (largest?.bytes ?? TXN_BYTES_MAX)) largest = record;
     if (valueBytes > (largestValue?.valueBytes ?? VALUE_BYTES_MAX)) largestValue = record;
     if (record.hasFlags && flagged.count++ === 0) flagged.firstLine = line;
-    if (mayBeState(record)) states.push({ key, value, index });
+    if (mayBeState({ key })) {
+      const state = { key, value: JSON.parse(record.valueJson), index };
+      if (mayBeState(state)) states.push(state);
+    }
     const earlier = indexOfKey.get(identity);
     if (earlier !== undefined) {
       const cause = `the same key is on line ${records.lineOf(earlier)}`;

@@ -73,7 +73,7 @@ async function add(context: Context, name: string, value: NewValue, options: Add
 /** The node would report a position in the job's transaction instead of one in the value. */
 function assertStorable({ text }: JsonText): void {
   try {
-    parseStrictJson(text);
+    parseStrictJson(text, 0, 0, "whole");
   } catch (error) {
     throw error instanceof RequestError ? new UsageError(error.message) : error;
   }
