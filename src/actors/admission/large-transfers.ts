@@ -20,7 +20,7 @@ export class LargeTransfers extends MemoryQueue {
   /** The memory of the short responses that were admitted beyond the budget. */
   #overtakingBytes = 0;
 
-  protected lineOf({ holder }: Requester): Holder {
+  protected holderOf({ holder }: Requester): Holder {
     return holder;
   }
 

@@ -12,7 +12,7 @@ import { connectionOf, MemoryQueue, type MemoryWaiter, OWN_STALL_MS } from "./me
 export const MEDIUM_BUDGETS_MAX = 3;
 
 export class MediumTransfers extends MemoryQueue {
-  protected lineOf(requester: Requester): Holder {
+  protected holderOf(requester: Requester): Holder {
     return connectionOf(requester);
   }
 

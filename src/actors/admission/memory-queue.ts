@@ -88,7 +88,7 @@ export abstract class MemoryQueue {
   }
 
   /** Whose waiters give way together when too many wait. */
-  protected abstract lineOf(requester: Requester): Holder;
+  protected abstract holderOf(requester: Requester): Holder;
   /** Admits as many waiters as one turn of the event loop may. */
   protected abstract admitWaiters(): void;
 
@@ -106,7 +106,7 @@ export abstract class MemoryQueue {
   ): void {
     const waiter: MemoryWaiter = {
       requester,
-      holder: this.lineOf(requester),
+      holder: this.holderOf(requester),
       connection: connectionOf(requester),
       byteLength,
       bufferedBytes,

@@ -1,12 +1,14 @@
 /** Passes the bytes of client connections to an HTTP server of this process, and back. */
 import type { Socket, SocketAddress } from "bun";
-import { limitUnreadBytes } from "./socket-options";
+import { limitUnreadBytes, unreadBytesOf } from "./socket-options";
 
 /** The host on which the relayed HTTP server listens. */
 export const RELAY_HOST = "127.0.0.1";
 
 /** While this many bytes wait for their connections to the server, no new client is read. */
 export const CONNECTING_BYTES_MAX = 4 * 1024 * 1024;
+/** A client with at most this much in its socket is never reset. */
+const SMALL_REQUEST_BYTES = 16 * 1024;
 
 /** A relayed connection. Its owner reports the events of the client's socket to it. */
 export interface Pipe {
@@ -28,8 +30,13 @@ export class Relay<Identity> {
   #connectingBytes = 0;
   /** Set above `CONNECTING_BYTES_MAX`, and cleared when none are left. */
   #isFull = false;
+  /** What the clients that are paused for that reason have in their sockets. */
+  #unreadBytes = 0;
 
-  constructor(private readonly serverPort: number) {}
+  constructor(
+    private readonly serverPort: number,
+    private readonly unreadBytesMax = Number.POSITIVE_INFINITY,
+  ) {}
 
   /**
    * Announces a client that is read before it is passed to `open`, and returns a function that
@@ -38,7 +45,7 @@ export class Relay<Identity> {
    */
   expect(client: Socket<unknown>): () => void {
     this.#expected.add(client);
-    if (this.#isFull) client.pause();
+    if (this.#isFull) this.#pause(client);
     return () => {
       if (this.#expected.delete(client) && this.#isFull) client.resume();
     };
@@ -108,10 +115,23 @@ export class Relay<Identity> {
     const isFull = this.#connectingBytes > (this.#isFull ? 0 : CONNECTING_BYTES_MAX);
     if (isFull === this.#isFull) return;
     this.#isFull = isFull;
+    this.#unreadBytes = 0;
     for (const client of this.#expected) {
-      if (isFull) client.pause();
+      if (isFull) this.#pause(client);
       else client.resume();
     }
+  }
+
+  /** Socket buffers count toward a control group's limit, and only a reset frees them at once. */
+  #pause(client: Socket<unknown>): void {
+    client.pause();
+    const bytes = unreadBytesOf(client);
+    if (bytes <= SMALL_REQUEST_BYTES || this.#unreadBytes + bytes <= this.unreadBytesMax) {
+      this.#unreadBytes += bytes;
+      return;
+    }
+    this.#expected.delete(client);
+    client.terminate();
   }
 }
 

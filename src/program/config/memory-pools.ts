@@ -2,8 +2,8 @@
  * Every pool of memory that clients can fill, apart from the data. A new buffer needs a row here.
  *
  * The pools of one kind of load can be full together. Their sum must fit into the two spare copies
- * of the state (`memory-plan.ts`), which a test checks. All kinds at once would not fit beside a
- * full quota, but they compete for one thread, so they do not peak together.
+ * of the state (`memory-plan.ts`) from a limit of 512 MiB on, which a test checks. All kinds at
+ * once would not fit, but they compete for one thread, so they do not peak together.
  */
 import { LARGE_BUDGETS_MAX } from "../../actors/admission/large-transfers";
 import { MEDIUM_BUDGETS_MAX } from "../../actors/admission/medium-transfers";
@@ -33,7 +33,10 @@ const POOLS = {
     divisor: 128,
     bytes: { writes: 2 * TRANSFER_BUDGETS, reads: 2 * TRANSFER_BUDGETS },
   },
-  /** What waiting bodies have sent. If one list has it all, the other keeps its own part. */
+  /**
+   * What waiting bodies have sent. If one list has it all, the other keeps its own part. It also
+   * bounds the socket buffers of a crowd on the etcd port, which empty into these lists.
+   */
   waitingBytesMax: { divisor: 4, bytes: { writes: 1 + OWN_WAITING_SHARE } },
   /** gRPC calls that are not admitted yet. A write that waits counts in the row above. */
   grpcCreditBytesMax: { divisor: 8, bytes: { reads: 1 } },

@@ -79,3 +79,17 @@ test("accounts that are added concurrently cost one hash each", async () => {
   await Promise.all(words(5).map((name) => call(account({}, { name, ...password(8) }))));
   expect(hashes).toBe(5);
 });
+
+test("a slow hash delays no other change, and a refused name costs none", async () => {
+  const slow = Promise.withResolvers<string>();
+  let hashes = 0;
+  const hashPassword = async () => (++hashes > 2 ? slow.promise : "hash");
+  const { call } = testService({ cryptography: { ...createCryptography(), hashPassword } });
+  for (const name of ["kept", "removed"]) await call(account({}, { name, ...password(8) }));
+  await expect(call(account({}, { name: "kept", ...password(8) }))).rejects.toThrow("kept");
+  expect(hashes).toBe(2);
+  const change = call({ kind: "setPassword", name: "kept", password: "another one" });
+  await call({ kind: "removeAccount", name: "removed" });
+  slow.resolve("new hash");
+  expect(await change).toMatchObject({ account: { name: "kept" } });
+});

@@ -169,6 +169,29 @@ test.each([
   for (const [response] of responses) expect(`${response}`).toEndWith(`length ${body.length}`);
 });
 
+test.skipIf(process.platform !== "linux")(
+  "a crowd whose requests exceed the limit for socket buffers is reset in part",
+  async () => {
+    const fetch = async (request) => new Response(`length ${(await request.text()).length}`);
+    const { port } = open({ credentials: null, http2, fetch, unreadBytesMax: 1_000_000 });
+    const sizes = Array.from({ length: 300 }, (_, at) => (at % 2 === 0 ? 50_000 : 10));
+    const sockets = sizes.map(() => connect(port, HOST));
+    await Promise.all(sockets.map((socket) => once(socket, "connect")));
+    const outcomes = await Promise.all(
+      sockets.map((socket, at) => {
+        const head = `POST / HTTP/1.1\r\nHost: localhost\r\nContent-Length: ${sizes[at]}\r\n\r\n`;
+        socket.write(head + "x".repeat(sizes[at]));
+        return once(socket, "data").then(
+          () => `${sizes[at]} served`,
+          () => `${sizes[at]} reset`,
+        );
+      }),
+    );
+    for (const socket of sockets) socket.destroy();
+    expect(new Set(outcomes)).toEqual(new Set(["10 served", "50000 served", "50000 reset"]));
+  },
+);
+
 describe.each([
   ["a relay", { acceptsPlain: true }],
   ["a relay beside HTTP/2", { acceptsPlain: true, http2 }],

@@ -5,6 +5,8 @@ import {
   CALLS_USUAL,
   CreditPool,
   Intake,
+  NARROW_WINDOW,
+  WIDE_WINDOW_BYTES,
 } from "../../../../src/api/grpc/h2/intake";
 
 /** A connection whose node answers each call at once, so that it never holds more than one. */
@@ -49,4 +51,23 @@ test("the limit follows the calls that a distant client has in flight", () => {
   intake.trim();
   intake.trim();
   expect(intake.streamsMax).toBe(CALLS_USUAL);
+});
+
+test("a client that slows down after a burst returns its credit", () => {
+  const { intake, run } = connect();
+  run(1_000, 5_000);
+  for (let interval = 0; interval < 3; interval++) {
+    run(1, 5);
+    intake.trim();
+  }
+  expect(intake.streamsMax).toBe(CALLS_USUAL);
+});
+
+test("wide windows get half of the pool, however many connections are idle", () => {
+  const pool = new CreditPool(40 * WIDE_WINDOW_BYTES);
+  const intakes = Array.from({ length: 100 }, () => connect(pool).intake);
+  for (const intake of intakes) intake.widen();
+  expect(intakes.filter(({ window }) => window > NARROW_WINDOW)).toHaveLength(20);
+  for (const intake of intakes) intake.close();
+  expect(pool).toMatchObject({ freeBytes: pool.capacity, windowBytes: 0 });
 });
