@@ -3,8 +3,10 @@
  * the names are first requested. From then on, it matches each key that an entry writes. That also
  * covers imports and the clients of earlier releases. Nothing here is replicated.
  */
+import { matcherOf } from "../../base/search";
 import { type Sliced, sortInSlices } from "../../base/sliced";
 import { type RequestError, shuttingDown, timedOut } from "../../model/errors";
+import { textOfKey } from "../../model/key";
 import type { QueueRange } from "../../model/queue/requests";
 import type { Done } from "../../model/request";
 import type { Key } from "../../model/types";
@@ -19,7 +21,7 @@ import { QueueChanges } from "./queue-changes";
 /** The names are dropped if nothing requests them for this long, so that writes pay nothing. */
 const UNUSED_MS = 10 * 60_000;
 const SCAN_SLICE_KEYS = 256;
-/** `mayBeInUse` searches five folders. */
+/** `mayBeInUse` searches six prefixes. */
 const VERIFY_UNITS = 20;
 
 export interface QueueNamesOptions {
@@ -75,15 +77,17 @@ export class QueueNames implements Module {
    * Returns the names of a page, and one more if there is another page. Returns null if the names
    * were dropped after `whenKnown`.
    */
-  *select({ after, isReadable, limit, prefix }: QueueRange): Sliced<Key[] | null> {
+  *select({ after, isReadable, limit, prefix, search }: QueueRange): Sliced<Key[] | null> {
     if (!this.#registry?.isComplete) return null;
     const { names } = this.#registry;
     yield* this.#dropUnused(this.#registry);
+    const matches = search === undefined ? null : matcherOf(search);
     const candidates: Key[] = [];
     for (const name of names) {
       const isInRange = name.startsWith(prefix) && (after === null || name > after);
-      if (isInRange && isReadable?.(name)) candidates.push(name);
-      yield 0.25;
+      const isWanted = isInRange && (matches?.(textOfKey(name) ?? "") ?? true);
+      if (isWanted && isReadable?.(name)) candidates.push(name);
+      yield matches === null ? 0.25 : 1;
     }
     const page: Key[] = [];
     for (const name of yield* sortInSlices(candidates, (one, other) => (one < other ? -1 : 1))) {

@@ -1,3 +1,4 @@
+import type { AppendEntries } from "../../model/messages";
 import type { Term } from "../../model/types";
 import type { Clock } from "../runtime/clock";
 
@@ -14,7 +15,8 @@ export interface LogEnd {
  */
 export class ClusterTime {
   readonly #clock: Clock;
-  readonly #stepMsMax: number;
+  readonly stepMsMax: number;
+  #steadySinceMs = 0;
   #timeMs = 0;
   /** The term of the leader that counted `#timeMs`. */
   #term: Term | null = null;
@@ -25,7 +27,7 @@ export class ClusterTime {
   /** `stepMsMax` caps how far one call of `advance` moves the clock. */
   constructor(clock: Clock, stepMsMax: number) {
     this.#clock = clock;
-    this.#stepMsMax = stepMsMax;
+    this.stepMsMax = stepMsMax;
   }
 
   /** The latest cluster time known to this node. */
@@ -38,9 +40,19 @@ export class ClusterTime {
     return Math.max(this.timeMs, this.#arrivedMs);
   }
 
+  /** From this time on, the current leader's clock is known to have run without a pause. */
+  get steadySinceMs(): number {
+    return this.#steadySinceMs;
+  }
+
   /** An `AppendEntries` has arrived. It is not yet known whether it is from the leader. */
-  onArrived(timeMs: number): void {
+  onArrived({ stalledMs = 0, steadySinceMs, term, timeMs }: AppendEntries): void {
     this.#arrivedMs = timeMs;
+    const stepMs = timeMs - this.#timeMs;
+    if (steadySinceMs !== undefined) this.#steadySinceMs = steadySinceMs;
+    else if (term !== this.#term) this.#steadySinceMs = 0;
+    else if (stepMs >= this.stepMsMax) this.#steadySinceMs = timeMs;
+    else if (stepMs === 0 && stalledMs > 0) this.#steadySinceMs = timeMs + 1;
   }
 
   /**
@@ -60,7 +72,7 @@ export class ClusterTime {
   begin(term: Term, last: LogEnd): void {
     const knownMs = this.#term === last.term ? this.#timeMs : 0;
     this.#term = term;
-    this.#arrivedMs = 0;
+    this.#arrivedMs = this.#steadySinceMs = 0;
     this.#timeMs = Math.max(knownMs, last.timeMs) || Math.max(0, this.#clock.wallMs());
     this.#advancedAtMs = this.#clock.nowMs();
   }
@@ -81,7 +93,10 @@ export class ClusterTime {
    */
   advance(): number {
     const nowMs = this.#clock.nowMs();
-    if (!this.#isPaused) this.#timeMs += Math.min(nowMs - this.#advancedAtMs, this.#stepMsMax);
+    const stepMs = nowMs - this.#advancedAtMs;
+    if (this.#isPaused) this.#steadySinceMs = this.timeMs + 1;
+    else this.#timeMs += Math.min(stepMs, this.stepMsMax);
+    if (!this.#isPaused && stepMs > this.stepMsMax) this.#steadySinceMs = this.timeMs;
     this.#advancedAtMs = nowMs;
     return Math.floor(this.#timeMs);
   }

@@ -11,18 +11,18 @@
  *     56 to 60   12:00:02      12:05:02   after an outage of five minutes
  *
  * The difference between the two times is the *offset*. The spans are saved in a file, but are not
- * replicated, so a node has no times for the revisions that it received in a snapshot.
+ * replicated, so a node has no times for the revisions that it received in a snapshot, or that
+ * `ClockOffsets` cannot date.
  */
 import { bisect } from "../../base/bisect";
-import { type LogEntry, type Revision, revision, type SnapshotInfo } from "../../model/types";
+import { type Revision, revision, type SnapshotInfo } from "../../model/types";
 import { describeWithAdvice } from "../../store/directory/data-files";
 import type { RevisionSpan, RevisionTimesFile } from "../../store/directory/revision-times-file";
 import type { KvReader } from "../../store/kv/kv-reader";
-import type { ClusterTime } from "../raft/cluster-time";
 import { every, type Interval, type Module } from "../raft/module";
-import type { RaftActor } from "../raft/raft.actor";
 import type { Clock } from "../runtime/clock";
 import type { Logger } from "../runtime/logger";
+import { ClockOffsets, type ClockOffsetsOptions, type Entry } from "./clock-offsets";
 
 /** Revisions within this time share a span. */
 const RESOLUTION_MS = 1000;
@@ -33,12 +33,10 @@ const SPAN_WIDTH_MS_MAX = 2 ** 36;
 /** The most differences between the two clocks that are kept. Each outage adds one. */
 const OFFSETS_MAX = 1024;
 
-export interface RevisionTimesOptions {
+export interface RevisionTimesOptions extends ClockOffsetsOptions {
   readonly clock: Clock;
   readonly logger: Logger;
-  readonly raft: Pick<RaftActor, "context">;
   readonly projection: Pick<KvReader, "compactedRevision" | "revision">;
-  readonly time: Pick<ClusterTime, "estimateMs">;
   /** Without a file, the times are lost at a restart. */
   readonly file: RevisionTimesFile | null;
 }
@@ -48,30 +46,33 @@ interface Span extends RevisionSpan {
   lastClusterMs: number;
 }
 
-type Entry = Pick<LogEntry, "index" | "term" | "timeMs">;
-
 export class RevisionTimes implements Module {
   readonly #options: RevisionTimesOptions;
   readonly #interval: Interval;
+  readonly #clockOffsets: ClockOffsets;
   /** Ordered by revision. There may be gaps between them. */
   #spans: Span[] = [];
   /** Wall time minus cluster time from an index on, for entries that created no revision. */
-  readonly #offsets: { readonly index: number; readonly offsetMs: number }[] = [];
+  #offsets: { readonly index: number; readonly offsetMs: number | null }[] = [];
   /** The position of the first span that differs from the file, if any. */
   #unsavedFrom: number | null = null;
   #needsRewrite = false;
   #hasWarned = false;
   /** The revision after the last applied entry or snapshot. */
   #revision = 0;
-  /** The first entry after the start or a snapshot. It dates older revisions that lack a span. */
-  #firstNewEntry = { revision: 0, clusterMs: 0 };
+  /** Dates the revisions without a span. It is set after the start, a snapshot and each new gap. */
+  #undated = { revision: 0, clusterMs: 0 };
   #awaitsFirstNewEntry = true;
   /** The end of the log at the start. Those entries may be from before an outage. */
   #recovered = { lastIndex: 0, lastTerm: 0 };
 
   constructor(options: RevisionTimesOptions) {
     this.#options = options;
-    this.#interval = every(options.clock, RESOLUTION_MS, () => this.#save());
+    this.#clockOffsets = new ClockOffsets(options);
+    this.#interval = every(options.clock, RESOLUTION_MS, () => {
+      this.#dropMistakes();
+      this.#save();
+    });
   }
 
   start(): void {
@@ -84,6 +85,8 @@ export class RevisionTimes implements Module {
       this.#spans = file.read().map((span) => ({ ...span, lastClusterMs: Infinity }));
     });
     this.#revision = projection.revision;
+    const newest = this.#spans.at(-1);
+    if (newest !== undefined) this.#recall(newest, { term: 0, timeMs: newest.clusterMs });
     if (this.#options.file !== null) this.#interval.start();
   }
 
@@ -94,6 +97,7 @@ export class RevisionTimes implements Module {
 
   /** Returns the time of a revision in ms since the epoch, or null if it is unknown. */
   wallMsOf(revision: Revision): number | null {
+    this.#dropMistakes();
     const span = this.#spans[this.#countSpans(({ last }) => last < revision)];
     return span !== undefined && span.first <= revision ? span.wallMs : null;
   }
@@ -109,8 +113,9 @@ export class RevisionTimes implements Module {
    * the entry's term had begun.
    */
   wallMsOfEntry({ index, timeMs }: Entry, termStartMs: () => number): number | null {
-    const recorded = this.#offsets.findLast((offset) => offset.index <= index);
-    if (recorded !== undefined) return timeMs + recorded.offsetMs;
+    this.#dropMistakes();
+    const recorded = this.#offsets.findLast((offset) => offset.index <= index)?.offsetMs;
+    if (recorded !== undefined) return recorded === null ? null : timeMs + recorded;
     const { clock, time } = this.#options;
     const count = this.#countSpans(({ clusterMs }) => clusterMs <= timeMs);
     const [before, after] = [this.#spans[count - 1], this.#spans[count]];
@@ -134,7 +139,7 @@ export class RevisionTimes implements Module {
 
   /** Returns the newest revision that is known to have been written by this cluster time, or 0. */
   revisionWrittenBy(clusterMs: number): Revision {
-    let newest = this.#firstNewEntry.clusterMs <= clusterMs ? this.#firstNewEntry.revision : 0;
+    let newest = this.#undated.clusterMs <= clusterMs ? this.#undated.revision : 0;
     const span = this.#spans.findLast((candidate) => candidate.clusterMs <= clusterMs);
     if (span !== undefined) {
       newest = Math.max(newest, span.lastClusterMs <= clusterMs ? span.last : span.first);
@@ -151,26 +156,38 @@ export class RevisionTimes implements Module {
   onEntryApplied(entry: Entry): void {
     const { revision } = this.#options.projection;
     if (this.#awaitsFirstNewEntry && !this.#isRecovered(entry)) {
-      this.#firstNewEntry = { revision, clusterMs: entry.timeMs };
+      this.#undated = { revision, clusterMs: entry.timeMs };
       this.#awaitsFirstNewEntry = false;
     }
+    this.#dropMistakes();
     if (revision <= this.#revision) {
       this.#noteOffset(entry);
       return;
     }
-    this.#revision = revision;
-    const hasSpan = revision <= (this.#spans.at(-1)?.last ?? 0);
+    const newest = this.#spans.at(-1);
     // After a restart, the file already has the times of most replayed entries.
-    if (hasSpan && this.#isRecovered(entry)) return;
-    if (hasSpan) this.#dropFrom(revision);
-    this.#addToSpans(revision, entry);
+    if (newest !== undefined && revision <= newest.last && this.#isRecovered(entry)) {
+      if (revision >= newest.first) this.#recall(newest, entry);
+    } else {
+      if (revision <= (newest?.last ?? 0)) this.#dropFrom(revision);
+      this.#addToSpans(revision, entry);
+    }
+    this.#revision = revision;
+  }
+
+  #recall(span: Span, { term, timeMs }: { readonly term: number; readonly timeMs: number }): void {
+    this.#clockOffsets.recall({ offsetMs: span.wallMs - span.clusterMs, term, timeMs });
   }
 
   /** Extends the newest span, or starts another one. */
   #addToSpans(revision: Revision, entry: Entry): void {
     const newest = this.#spans.at(-1);
-    const wallMs = this.#toWallMs(entry, newest);
-    if (wallMs === null) return;
+    const offsetMs = this.#offsetOf(entry);
+    if (offsetMs === null) {
+      if (!this.#isRecovered(entry)) this.#undated = { revision, clusterMs: entry.timeMs };
+      return;
+    }
+    const wallMs = entry.timeMs + offsetMs;
     if (newest?.last === revision - 1 && Math.abs(wallMs - newest.wallMs) < RESOLUTION_MS) {
       newest.last = revision;
       newest.lastClusterMs = entry.timeMs;
@@ -186,18 +203,31 @@ export class RevisionTimes implements Module {
   }
 
   #noteOffset(entry: Entry): void {
-    const wallMs = this.#isRecovered(entry) ? null : this.#toWallMs(entry, undefined);
-    if (wallMs === null) return;
-    const offsetMs = wallMs - entry.timeMs;
-    if (Math.abs(offsetMs - (this.#offsets.at(-1)?.offsetMs ?? Infinity)) < RESOLUTION_MS) return;
+    if (this.#isRecovered(entry)) return;
+    const offsetMs = this.#offsetOf(entry);
+    const lastMs = this.#offsets.at(-1)?.offsetMs;
+    const isNear = offsetMs !== null && Math.abs(offsetMs - (lastMs ?? Infinity)) < RESOLUTION_MS;
+    if (isNear || offsetMs === lastMs) return;
     if (this.#offsets.push({ index: entry.index, offsetMs }) > OFFSETS_MAX) this.#offsets.shift();
+  }
+
+  #dropMistakes(): void {
+    const mistake = this.#clockOffsets.takeMistake();
+    if (mistake === null) return;
+    const { index } = mistake;
+    this.#dropFrom(revision(mistake.revision + 1));
+    this.#offsets = [
+      ...this.#offsets.filter((one) => one.index < index),
+      { index, offsetMs: null },
+    ];
+    this.#undated = { revision: this.#revision, clusterMs: this.#options.time.estimateMs };
   }
 
   #isRecovered({ index, term }: Entry): boolean {
     return index <= this.#recovered.lastIndex && term <= this.#recovered.lastTerm;
   }
 
-  /** The log lost the entries of these revisions. After `balsa recover`, others reuse them. */
+  /** Their times were wrong, or the log lost their entries, whose revisions others then reuse. */
   #dropFrom(revision: Revision): void {
     this.#spans = this.#spans
       .filter(({ first }) => first < revision)
@@ -206,12 +236,10 @@ export class RevisionTimes implements Module {
     this.#needsRewrite = true;
   }
 
-  /** A new entry is dated back from now, and a replayed one forward from the newest span. */
-  #toWallMs(entry: Entry, newest: Span | undefined): number | null {
-    const { clock, time } = this.#options;
-    const { timeMs } = entry;
-    if (!this.#isRecovered(entry)) return clock.wallMs() - Math.max(0, time.estimateMs - timeMs);
-    return newest === undefined ? null : newest.wallMs + (timeMs - newest.clusterMs);
+  #offsetOf(entry: Entry): number | null {
+    return this.#isRecovered(entry)
+      ? this.#clockOffsets.ofOldEntry(entry)
+      : this.#clockOffsets.ofNewEntry(entry, this.#revision);
   }
 
   /** Drops compacted spans, and halves the resolution of the older ones until a quarter is free. */

@@ -1,4 +1,4 @@
-/** Lists the queues that have jobs, workers or a pause, and that the account may read. */
+/** Lists the queues with jobs, kept results, workers or a pause that the account may read. */
 import type { Client } from "../client";
 import type { CallOptions } from "../http/call";
 import { takeItems } from "../keys/pages";
@@ -7,6 +7,8 @@ import { type QueueStatus, toQueueStatus } from "../queue/reads";
 export interface FindOptions extends CallOptions {
   /** Finds only the queues whose names have this prefix. */
   readonly prefix: string;
+  /** Finds only those whose names contain this, in any case. */
+  readonly search?: string | undefined;
   /** Default: all queues. */
   readonly limit?: number;
   /** Leaves `workers` empty, which is cheaper. */
@@ -16,10 +18,10 @@ export interface FindOptions extends CallOptions {
 /** Returns the status of each queue, ordered by name, and whether others may follow the limit. */
 export async function findQueues(
   client: Client,
-  { countsOnly, limit = Number.POSITIVE_INFINITY, prefix, ...bounds }: FindOptions,
+  { countsOnly, limit = Number.POSITIVE_INFINITY, prefix, search, ...bounds }: FindOptions,
 ): Promise<{ readonly items: readonly QueueStatus[]; readonly more: boolean }> {
   const { items, more } = await takeItems(limit, (position) =>
-    client.queuePage({ ...position, prefix, counts_only: countsOnly }, bounds),
+    client.queuePage({ ...position, prefix, search, counts_only: countsOnly }, bounds),
   );
   return { items: items.map(toQueueStatus), more };
 }

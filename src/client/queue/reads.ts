@@ -51,6 +51,10 @@ export interface JobStatus<Value = StoredValue> extends Partial<Failure> {
   /** When an active job started. It is absent for 5 s, unless the job reports progress. */
   readonly startedAtMs?: number;
   readonly progress?: StoredValue;
+  /** Present if the worker of an active job is dead. The next claim releases the job. */
+  readonly isOrphaned?: true;
+  /** The time that an HTTP worker has left for an active job. */
+  readonly expiresInMs?: number;
 }
 
 export interface JobPage {
@@ -65,6 +69,8 @@ export interface WorkerStatus {
   readonly active: number;
   /** False if its lease has ended, and no other worker has released its jobs yet. */
   readonly isAlive: boolean;
+  /** The time until the claim of an HTTP worker expires. */
+  readonly expiresInMs?: number;
   /** Where it runs. These are absent in a browser, and if it has joined at a full quota. */
   readonly host?: string;
   readonly pid?: number;
@@ -125,12 +131,13 @@ export async function readStatus(
 
 export type QueueRange = {
   readonly prefix: string;
+  readonly search: string | undefined;
   readonly cursor: string | undefined;
   readonly limit: number;
   readonly counts_only: true | undefined;
 };
 
-/** Reads a page of the queues that have jobs, workers or a pause, and that the account may read. */
+/** Reads a page of the queues that are in use, and that the account may read. */
 export const readQueuePage = (
   calls: Calls,
   query: QueueRange,
@@ -169,6 +176,8 @@ export function toJobStatus(job: JobAnswer): JobStatus {
     pid: job.pid,
     startedAtMs: job.started_at_ms,
     progress: job.progress,
+    isOrphaned: job.orphaned,
+    expiresInMs: job.expires_in_ms,
   };
   return withoutUndefined({ id, revision, state, value, attempts, ...details }) as JobStatus;
 }
@@ -182,7 +191,11 @@ export const toQueueStatus = (queue: QueueAnswer): QueueStatus => ({
   name: queue.queue,
   counts: queue.counts,
   isPaused: queue.paused,
-  workers: (queue.workers ?? []).map(({ alive, ...worker }) => ({ ...worker, isAlive: alive })),
+  workers: (queue.workers ?? []).map(({ alive, expires_in_ms: expiresInMs, ...worker }) => ({
+    ...worker,
+    isAlive: alive,
+    ...(expiresInMs !== undefined && { expiresInMs }),
+  })),
   waitingSinceMs: queue.waiting_since_ms,
   runningSinceMs: queue.running_since_ms ?? null,
 });

@@ -32,8 +32,13 @@ export const DEATH_MESSAGE = "the worker died or lost its lease while running th
 export const ERROR_LENGTH_MAX = 1_000;
 export const CAUSES_MAX = 5;
 
-export const shortenText = (text: string, lengthMax: number): string =>
-  text.slice(0, lengthMax).toWellFormed();
+/** A text that was cut ends with an ellipsis. */
+export function shortenText(text: string, lengthMax: number): string {
+  if (text.length <= lengthMax) return text.toWellFormed();
+  if (lengthMax < 1) return "";
+  const head = text.slice(0, lengthMax - 1).replace(/[\ud800-\udbff]$/, "");
+  return `${head.toWellFormed()}…`;
+}
 
 /** Bounds all texts by the length of the message. A short stack would only repeat that. */
 export function shortenError(given: JobError, lengthMax = ERROR_LENGTH_MAX): JobError {

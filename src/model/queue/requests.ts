@@ -32,6 +32,10 @@ export interface QueuedJob extends WorkerProcess {
   readonly state: StateFolder;
   /** The revision at which it was added. */
   readonly revision: Revision;
+  /** Whether the worker of an active job is dead. */
+  readonly isOrphaned?: boolean;
+  /** The time that an HTTP worker has left for an active job. */
+  readonly expiresInMs?: number;
   readonly stateKey: Key;
   readonly stateRevision: Revision;
   /** It includes a running attempt. */
@@ -99,6 +103,8 @@ export interface WorkerInfo extends WorkerProcess {
   readonly id: Key;
   readonly active: number;
   readonly isAlive: boolean;
+  /** Only an HTTP worker has it. */
+  readonly expiresInMs?: number;
 }
 
 export interface QueueInfo {
@@ -118,9 +124,11 @@ export interface QueueClaims {
   readonly workers: readonly WorkerInfo[];
 }
 
-/** Selects the queues that have jobs, workers or a pause, in the order of their names. */
+/** Selects the queues that have jobs, kept results, workers or a pause, ordered by name. */
 export interface QueueRange {
   readonly prefix: Key;
+  /** A part of the name; see `matcherOf`. */
+  readonly search?: string | undefined;
   /** The name of the last queue on the previous page. */
   readonly after: Key | null;
   readonly limit: number;

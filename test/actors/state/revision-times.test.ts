@@ -26,11 +26,11 @@ afterEach(() => rmSync(folder, { recursive: true }));
 
 /** Starts the module with `entries` recovered entries. Its timer never fires. */
 function start(entries = 0) {
-  const now = { estimateMs: 0, wallMs: 0 };
+  const now = { estimateMs: 0, wallMs: 0, steadySinceMs: 0, stepMsMax: 500 };
   const projection = { revision: revision(0), compactedRevision: revision(0) };
   const times = new RevisionTimes({
     clock: { wallMs: () => now.wallMs, setTimeout: () => 0, clearTimeout() {} },
-    raft: { context: { log: { lastIndex: entries, lastTerm: 1 } } },
+    raft: { context: { currentTerm: 1, log: { lastIndex: entries, lastTerm: 1 } } },
     logger: (_: string, message: string) => expect.unreachable(message),
     projection,
     time: now,
@@ -183,3 +183,54 @@ test("writes the file only if there is something new", () => {
   for (const write of writes) write.mockRestore();
   expect(counts).toEqual([0, 0]);
 });
+
+const OUTAGES = {
+  "a restart of the others": (kit, [leader, other]) => {
+    for (const node of [leader, other]) kit.kill(node);
+    kit.run(60_000);
+    for (const node of [leader, other]) kit.boot(node);
+  },
+  "a freeze of the leader": (kit, [leader]) => {
+    kit.pause(leader);
+    kit.run(60_000);
+    kit.resume(leader);
+  },
+  "a freeze of the others": (kit, nodes) => {
+    for (const node of nodes) kit.pause(node);
+    kit.run(60_000);
+    for (const node of nodes) kit.resume(node);
+  },
+};
+
+test.each(Object.keys(OUTAGES).flatMap((name) => ["kill", "pause"].map((how) => [how, name])))(
+  "after a %s and %s, a follower's times are true or unknown",
+  (how, outage) => {
+    const compaction = { snapshotIntervalMs: 3_600_000, snapshotEntries: 1_000 };
+    const kit = simulate({ seed: 1, nodes: 3, compaction });
+    const leader = kit.leader();
+    const [away, other] = kit.nodes.filter((node) => node !== leader);
+    kit.set("key", "first").wait();
+    kit.run(3_000);
+    kit[how](away);
+    const write = (text) => {
+      const { revision } = kit.set("key", text, { via: kit.leader() }).wait();
+      const wallMs = kit.leader().wallMs;
+      kit.run(3_000);
+      return { revision, wallMs };
+    };
+    const writes = [write("a"), write("b")];
+    OUTAGES[outage](kit, [leader, other]);
+    kit.run(3_000);
+    writes.push(write("c"));
+    kit[how === "kill" ? "boot" : "resume"](away);
+    kit.until(() => kit.textAt(away, "key") === "c");
+    kit.run(2_000);
+    const errors = writes.map(({ revision, wallMs }) => {
+      const shownMs = inspect(away).revisionTimes.wallMsOf(revision);
+      return shownMs === null ? null : Math.abs(shownMs - wallMs);
+    });
+    expect(errors.filter((ms) => ms > 1_000)).toEqual([]);
+    // The messages that have waited for a frozen node do not show their age.
+    if (how === "kill") expect(errors[2]).not.toBeNull();
+  },
+);

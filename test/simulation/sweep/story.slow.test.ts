@@ -13,7 +13,7 @@ import { replace } from "../../checker/mutants/mutant";
 import { playIncidents, playOverlaps } from "../../ui/report/seeded-incidents";
 
 const [first, last] = process.env.STORY_SEEDS?.split("-").map(Number) ?? [];
-const FIXED_SEEDS = [6, 10, 19, 28, 31, 34, 37, 52, 100, 118, 204, 5001];
+const FIXED_SEEDS = [6, 10, 19, 28, 31, 34, 37, 52, 100, 118, 204, 327, 451, 5001];
 const seeds = first ? Array.from({ length: last - first + 1 }, (_, at) => first + at) : FIXED_SEEDS;
 const total = { incidents: 0, named: 0 };
 

@@ -6,6 +6,9 @@ import { SimulatedPage } from "./simulated-page";
 
 /** Covers a connection attempt that times out, the page's retry and a poll. */
 const SETTLE_MS = 11_000;
+const STEPS_PER_WRITE = 8;
+/** Times have a resolution of a second, and ignore the pause of a failover. */
+const TIME_ERROR_MS_MAX = 3_000;
 const SEEDS = Number(process.env.BALSA_OUTAGE_SEEDS ?? 2);
 
 const idsIn = (text = "") => (text.match(/\d+/g) ?? []).map(Number);
@@ -52,6 +55,8 @@ class Outage {
   readonly history: string[] = [];
   /** A power loss closes no connection, so the page reconnects only after a timeout. */
   hasSilentStream = false;
+  readonly writtenAtMs = new Map<string, number>();
+  steps = 0;
 
   constructor(readonly page: SimulatedPage) {}
 
@@ -97,10 +102,36 @@ class Outage {
   /** Advances time, and checks the headline against the figure at every step. */
   run(ms: number): Promise<void> {
     return this.page.run(ms, () => {
+      if (++this.steps % STEPS_PER_WRITE === 0) this.write();
       const { shown } = this.page;
       const found = contradictions(shown);
       if (found.length > 0) throw new Error(`${found} after ${this.history}: ${shown.says}`);
     });
+  }
+
+  /** Writes on the leader, if there is one, and remembers when on the browser's clock. */
+  write(): void {
+    const { host, sim } = this.page;
+    const leader = sim.cluster.leader();
+    if (!leader || this.stopped.has(leader.id)) return;
+    const key = `key-${this.writtenAtMs.size}`;
+    this.writtenAtMs.set(key, host.surroundings.wallMs());
+    sim.set(key, "x", { via: leader });
+  }
+
+  /** Returns the errors of the times that the nodes show for these writes; null is unknown. */
+  async timeErrorsMs(): Promise<(number | null)[]> {
+    const { host, model, sim } = this.page;
+    const errors = [];
+    for (const node of sim.nodes) {
+      const reading = model.cluster.feedOf(node.id).client().log({ prefix: "key-", limit: 1_000 });
+      await this.page.run(500);
+      const skewMs = node.wallMs - host.surroundings.wallMs();
+      for (const { key, time } of (await reading).items) {
+        errors.push(time ? Date.parse(time) - skewMs - this.writtenAtMs.get(key) : null);
+      }
+    }
+    return errors;
   }
 
   /** Waits, and checks the headline and the figure against what happened. */
@@ -163,6 +194,13 @@ test.each(cases)(
       await outage.settle();
       expect(page.shown.says).toMatch(/^All is well|Reads and writes work\.$/);
     }
+    const errors = await outage.timeErrorsMs();
+    const known = errors.filter((ms) => ms !== null);
+    expect(
+      known.filter((ms) => Math.abs(ms) > TIME_ERROR_MS_MAX),
+      `${outage.history}`,
+    ).toEqual([]);
+    expect(known.length).toBeGreaterThan(errors.length / 2);
   },
   TEST_MS_MAX,
 );

@@ -93,6 +93,7 @@ export class SimulatedPage {
       location: new URL(endpointOf({ id: homeId })),
       document: { hidden: false, addEventListener: () => {} },
       addEventListener: () => {},
+      history: { replaceState: (_, __, hash) => (location.hash = hash) },
       setTimeout: (callback, delayMs) => startTimer(callback, delayMs, false),
       setInterval: (callback, delayMs) => startTimer(callback, delayMs, true),
       clearTimeout: (timer) => timer?.cancel?.(),

@@ -211,11 +211,12 @@ async function readQueues(
 ): Promise<Response> {
   const { cursor, prefix = "", queue } = query;
   if (queue !== undefined)
-    assertAbsent(query, ["prefix", "limit", "cursor"], "cannot be combined with queue");
+    assertAbsent(query, ["prefix", "search", "limit", "cursor"], "cannot be combined with queue");
   const selection =
     queue === undefined
       ? {
           prefix: prefixFromText(prefix),
+          search: query.search,
           after: cursor === undefined ? null : parseQueueCursor(cursor),
           limit: query.limit ?? QUEUE_ITEMS_DEFAULT,
         }

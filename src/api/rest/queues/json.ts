@@ -52,6 +52,8 @@ function queuedMembers(job: QueuedJob): string {
     [state === "ready" ? "ready_at_ms" : "due_at_ms"]: positionMs ?? undefined,
     host,
     pid,
+    orphaned: job.isOrphaned,
+    expires_in_ms: job.expiresInMs,
     started_at_ms: numberOrNone(run.fields.startedAtMs) ?? job.claimedAtMs ?? undefined,
     ...error,
     failed_at_ms: failedAtMs,

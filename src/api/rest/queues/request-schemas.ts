@@ -48,6 +48,9 @@ export const QueuesQuery = t.Object(
     prefix: t.Optional(
       t.String({ description: "Lists only queues whose names have this prefix." }),
     ),
+    search: t.Optional(
+      t.String({ description: "Lists only queues whose names contain this, in any case." }),
+    ),
     limit: limit(LIST_ITEMS_MAX, QUEUE_ITEMS_DEFAULT),
     cursor,
     counts_only: flag("counts_only", "Omits `workers` and `orphaned`."),

@@ -22,6 +22,7 @@ const processFields = {
   host: optionalText("The host of the worker, if it has published that."),
   pid: optionalCount("The process of the worker, if it has published that."),
 };
+const claimExpiry = optionalCount("The time until the claim of an HTTP worker expires.");
 const errorNames = {
   name: optionalText("The type of the error."),
   code: optionalText("The code of the error."),
@@ -48,6 +49,10 @@ export const JobAnswer = named("JobAnswer", "A job. Only the fields of its state
   ready_at_ms: optionalCount("The wall time since which a ready job has waited."),
   due_at_ms: optionalCount("The wall time from which a delayed job may run."),
   ...processFields,
+  orphaned: Type.Optional(
+    Type.Literal(true, { description: "The worker is dead. The next claim releases the job." }),
+  ),
+  expires_in_ms: claimExpiry,
   started_at_ms: optionalCount("When an active job started. It can be absent for the first 5 s."),
   progress: Type.Optional(Type.Unknown({ description: "What the running attempt has reported." })),
   error: optionalText("The message of the last failure."),
@@ -79,6 +84,7 @@ export const QueueAnswer = named(
           id: Type.String(),
           active: describedCount("How many jobs the worker has claimed."),
           alive: Type.Boolean({ description: "False if its lease or its TTL has ended." }),
+          expires_in_ms: claimExpiry,
           ...processFields,
         }),
       ),

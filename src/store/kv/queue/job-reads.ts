@@ -160,7 +160,10 @@ function describeJob(queue: QueueView, job: JobState, withValue: boolean): Locat
   const claimedAtMs = folder === "active" ? queue.claimedAtMs(job) : null;
   const isSlow = claimedAtMs !== null && queue.times.nowMs - claimedAtMs >= SLOW_ATTEMPT_MS;
   const failure = readFailure(queue, job);
+  const { isAlive, ...expiry } = folder === "active" ? queue.lifeOf(part) : { isAlive: true };
   const fields = {
+    ...(!isAlive && { isOrphaned: true }),
+    ...expiry,
     id,
     state: folder,
     revision: revision(queue.addedAt(id)),

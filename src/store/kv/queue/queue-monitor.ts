@@ -12,6 +12,7 @@ import {
   QUEUE_NAME_BYTES_MAX,
   queueKey,
   STATE_FOLDERS,
+  sideKey,
   waitingPrefix,
 } from "../../../model/queue/keys";
 import { POSITION, POSITION_DIGITS, timeOf } from "../../../model/queue/positions";
@@ -113,7 +114,7 @@ export class QueueMonitor {
     return { worker: isWorkerId(name) ? name : null, next: `${name}0` };
   }
 
-  /** Whether a key is the state of a job, a worker's key or the pause of this queue. */
+  /** Whether a key is a job's state or kept record, a worker's key or the pause of this queue. */
   isKeyOf(queue: Key, folder: string, key: Key): boolean {
     const item = newestOf(this.#state(), key);
     if (item === null || textOfKey(queue) === null) return false;
@@ -121,16 +122,18 @@ export class QueueMonitor {
       const worker = key.slice(queueKey(queue, folder).length);
       return key === pausedKey(queue) || (isWorkerId(worker) && isWorkerKey(item));
     }
+    if (key.startsWith(sideKey(queue, "done", ""))) return true;
     const stateFolder = STATE_FOLDERS.find((name) => name === folder);
     const job = stateFolder === undefined ? null : parseState(queue, stateFolder, item, key);
     return job !== null && this.#hasJob(queue, job);
   }
 
-  /** False if the queue certainly has no job, no worker and no pause. */
+  /** False if the queue certainly has no job, kept result, worker or pause. */
   mayBeInUse(queue: Key): boolean {
     const prefixes = [
       waitingPrefix(queue, "ready"),
       waitingPrefix(queue, "delayed"),
+      sideKey(queue, "done", ""),
       ...(["active", "dead", "workers"] as const).map((folder) => queueKey(queue, folder)),
     ];
     return prefixes.some((prefix) => this.#firstKey(prefix, spanOfPrefix(prefix).end) !== null);

@@ -10,6 +10,7 @@ import {
   pausedKey,
   queueKey,
   type StateFolder,
+  sideKey,
   type WaitingFolder,
 } from "../../../model/queue/keys";
 import { timeOf } from "../../../model/queue/positions";
@@ -39,7 +40,7 @@ const QUEUE_UNITS = 400;
 export interface QueuePageOptions {
   readonly times: WallTimes;
   readonly countsOnly: boolean;
-  /** Whether a queue without jobs, workers and a pause is omitted. */
+  /** Whether a queue without jobs, kept results, workers and a pause is omitted. */
   readonly omitsEmpty: boolean;
   /** Whether further names follow those that are given. */
   readonly hasMore: boolean;
@@ -59,7 +60,7 @@ export function* findQueuePage(
     const queue = new QueueView(view, name, options.times);
     const info = yield* readQueue(queue, options.countsOnly);
     if (read++ > 0) yield QUEUE_UNITS;
-    if (options.omitsEmpty && (yield* isEmpty(queue, info))) continue;
+    if (options.omitsEmpty && (yield* isEmpty(queue, info)) && !hasKeptJob(queue)) continue;
     queues.push(info);
     workers += info.claims?.workers.length ?? 0;
     byteLength += QUEUE_BYTES + name.length;
@@ -81,6 +82,11 @@ export function* summarizeQueue(queue: QueueView): Sliced<QueueSummary | null> {
 function* isEmpty(queue: QueueView, { counts, isPaused }: QueueInfo): Sliced<boolean> {
   if (isPaused || Object.values(counts).some((count) => count > 0)) return false;
   return (yield* findLiveWorkers(queue, 1)).length === 0;
+}
+
+function hasKeptJob(queue: QueueView): boolean {
+  const kept = queue.keys(spanOfPrefix(sideKey(queue.queue, "done", "")));
+  return kept.some((key) => queue.item(key) !== null);
 }
 
 function* readQueue(queue: QueueView, countsOnly: boolean): Sliced<QueueInfo> {
@@ -155,7 +161,7 @@ function* findFirstPosition(
 /** Lists the live workers, and the dead ones that still have claims. */
 function* readClaims(queue: QueueView): Sliced<QueueClaims> {
   const alive = yield* findLiveWorkers(queue, WORKERS_LISTED_MAX);
-  const workers = new Map(alive.map((id) => [id, { active: 0, isAlive: true }]));
+  const workers = new Map(alive.map((id) => [id, 0]));
   let orphaned = 0;
   let oldest: JobState | null = null;
   for (let rest: KeySpan | null = queue.spanOf("active"); rest !== null;) {
@@ -166,12 +172,12 @@ function* readClaims(queue: QueueView): Sliced<QueueClaims> {
     const isAlive = queue.item(queueKey(queue.queue, "workers", id)) !== null;
     if (isAlive) oldest = yield* findOlderClaim(queue, claims, oldest);
     else orphaned += active;
-    if (workers.has(id) || workers.size < WORKERS_LISTED_MAX) workers.set(id, { active, isAlive });
+    if (workers.has(id) || workers.size < WORKERS_LISTED_MAX) workers.set(id, active);
     rest = { key: claims.end, end: rest.end };
   }
   const listed: WorkerInfo[] = [];
-  for (const [id, counts] of workers) {
-    listed.push({ id, ...counts, ...queue.processOf(id) });
+  for (const [id, active] of workers) {
+    listed.push({ id, active, ...queue.lifeOf(id), ...queue.processOf(id) });
     yield 1;
   }
   return { orphaned, runningSinceMs: oldest && queue.claimedAtMs(oldest), workers: listed };

@@ -9,7 +9,7 @@ import {
 import type { WorkerProcess } from "../../../model/queue/requests";
 import { type KeySpan, spanOfPrefix } from "../../../model/txn";
 import type { Key, Revision } from "../../../model/types";
-import type { ItemFields } from "../item-bytes";
+import { type ItemFields, NO_DEADLINE } from "../item-bytes";
 import type { ReadView } from "../read-view";
 import { openLive, versionAt } from "../reads";
 import { type JobState, jsonOf, membersOf, parseState } from "./job-states";
@@ -80,6 +80,15 @@ export class QueueView {
     const { startedAtMs } = membersOf(jsonOf(this.item(runKey(this.queue, revision, id))));
     const atMs = typeof startedAtMs === "number" ? startedAtMs : this.times.since(revision);
     return atMs === null ? null : Math.floor(atMs);
+  }
+
+  /** Returns whether a worker is alive, and the time that it has left if it has a TTL. */
+  lifeOf(worker: string): { readonly isAlive: boolean; readonly expiresInMs?: number } {
+    const deadlineMs = this.item(queueKey(this.queue, "workers", worker))?.deadlineMs;
+    if (deadlineMs === undefined || deadlineMs === NO_DEADLINE) {
+      return { isAlive: deadlineMs !== undefined };
+    }
+    return { isAlive: true, expiresInMs: Math.max(0, deadlineMs - this.view.timeMs) };
   }
 
   processOf(worker: string): WorkerProcess {

@@ -5,7 +5,7 @@
 import { type Signal, signal } from "@preact/signals";
 import type { MadeAccount } from "../../../client/index";
 import { formatCountOf } from "../view/formats";
-import { type Draft, emptyDraft, isEdited } from "../view/key-draft";
+import { type Draft, emptyDraft, hasUnsavedEdit } from "../view/key-draft";
 import type { AccountForm } from "./account-form";
 
 /** The form for a new key has the empty key. */
@@ -30,7 +30,7 @@ export class AccountDrafts {
 
   unsavedKeys(): string[] {
     return [...this.byKey.value]
-      .filter(([key, draft]) => isEdited(draft) || draft.name !== key)
+      .filter(([key, draft]) => hasUnsavedEdit(draft) || draft.name !== key)
       .map(([key]) => key);
   }
 

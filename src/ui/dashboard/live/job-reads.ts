@@ -1,8 +1,9 @@
 /** Reads jobs for the queues view, at a cost that depends on neither the backlog nor the values. */
 
+import { searchedName, searchedNames } from "../../../base/search";
 import type { Client } from "../../../client/index";
 import type { JobRow } from "../../../client/overview/job-rows";
-import { readJobValues, readRowPage } from "../../../client/overview/job-rows";
+import { findJob, readJobValues, readRowPage } from "../../../client/overview/job-rows";
 import { jobIdentity, PREVIEW_LENGTH } from "../view/jobs";
 import type { QueueRoute } from "../view/route";
 import { formatPreview, sizeOf } from "../view/values";
@@ -34,6 +35,16 @@ export async function readJobRows(
     page = await read(page.next_cursor);
   }
   return { cursor, jobs: page.items, nextCursor: page.next_cursor };
+}
+
+/** Returns the ID that a search means. If it has several readings, that of a job wins. */
+export async function resolveJobId(client: Client, name: string, text: string): Promise<string> {
+  const ids = searchedNames(text);
+  for (const id of ids.length > 1 ? ids : []) {
+    // The job's dialog reads it again, and shows any error.
+    if (await findJob(client, name, id).catch(() => null)) return id;
+  }
+  return searchedName(text);
 }
 
 /** The start and the size of each value, by `jobIdentity`. */

@@ -1,10 +1,12 @@
 /** State shared by all panels: the cluster, and the user's selections and drafts. */
 
-import { computed, effect, signal, untracked } from "@preact/signals";
+import { batch, computed, effect, signal, untracked } from "@preact/signals";
 import ELK from "elkjs/lib/elk-api";
 import { type DrawnChart, layOutChart } from "../view/chart-overview";
 import { aggregateLoad, type LoadColumns, withLoad } from "../view/load";
 import { fillFromHistory, mergeIntervals } from "../view/load-history";
+import { chooseShownNode } from "../view/node-view";
+import { type LogSearch, NO_PLACE, type Place, splitPlace, withPlace } from "../view/place";
 import { parseRoute, type Route } from "../view/route";
 import { attempt } from "./clients";
 import { startClock, wallMs } from "./clock";
@@ -19,10 +21,11 @@ export class PageModel {
   readonly layouts: ChartLayouts;
   /** The chosen node; null for the current leader. */
   readonly chosenNode = signal<number | null>(null);
+  readonly logSearch = signal<LogSearch>(NO_PLACE);
   /** The machine whose chart is drawn. */
   readonly machine = signal("raft");
 
-  readonly route = signal<Route>(parseRoute(location.hash) ?? { view: "cluster", key: null });
+  readonly route = signal<Route>({ view: "cluster", key: null });
   readonly drafts = new Drafts();
 
   /** The live samples, one per clock tick. */
@@ -40,12 +43,11 @@ export class PageModel {
   );
   /** The node that is shown in detail. */
   readonly shownNode = computed(() => {
-    const nodes = this.cluster.nodes.value;
-    const { homeId, unconfirmed } = this.cluster;
+    const { homeId, nodes, unconfirmed } = this.cluster;
     const leaderId = this.lastLeader.value;
     const lacksDetails = unconfirmed.value.some(({ id }) => id === leaderId);
-    const wanted = this.pinnedNode.value?.id ?? (lacksDetails ? homeId.value : leaderId);
-    return nodes.find(({ id }) => id === wanted) ?? nodes[0] ?? null;
+    const preferred = lacksDetails ? [homeId.value] : [leaderId, homeId.value];
+    return this.pinnedNode.value ?? chooseShownNode(nodes.value, preferred);
   });
   readonly shownFeed = computed(() => {
     const shown = this.shownNode.value;
@@ -62,6 +64,7 @@ export class PageModel {
       sharedStreams(workers.streams, () => token.peek()),
     );
     this.layouts = new ChartLayouts(this.cluster, workers.layout);
+    this.readAddress();
     effect(() => {
       const leader = this.leader.value;
       if (leader !== null) this.lastLeader.value = leader.id;
@@ -81,8 +84,27 @@ export class PageModel {
   private endSession(): void {
     this.load.value = { times: [], loads: [] };
     this.cluster.signIn("");
+    this.logSearch.value = NO_PLACE;
     // The rest of the address can name a key.
     location.replace(`#${this.route.peek().view}`);
+  }
+
+  /** A link without a place, such as that of another view, keeps the current one. */
+  private readAddress(): void {
+    const { place, route } = splitPlace(location.hash);
+    batch(() => {
+      this.route.value = { ...(parseRoute(route) ?? this.route.peek()) };
+      if (place === null) return;
+      this.chosenNode.value = place.node;
+      const { account, prefix } = this.logSearch.peek();
+      // Setting an equal search would run it again.
+      if (place.prefix !== prefix || place.account !== account) this.logSearch.value = place;
+    });
+  }
+
+  private writePlace(place: Place): void {
+    const hash = withPlace(splitPlace(location.hash).route, place);
+    if (hash !== location.hash) history.replaceState(null, "", hash || "#cluster");
   }
 
   private sampleLoad(atMs: number): void {
@@ -122,9 +144,13 @@ export class PageModel {
     });
     addEventListener("hashchange", () => {
       const before = this.route.peek();
-      this.route.value = parseRoute(location.hash) ?? before;
+      this.readAddress();
       if (this.route.value.view !== before.view) scrollTo(0, 0);
     });
+    const keepPlace = () =>
+      this.writePlace({ ...this.logSearch.value, node: this.chosenNode.value });
+    effect(keepPlace);
+    this.route.subscribe(keepPlace);
   }
 }
 

@@ -2,6 +2,7 @@
 
 import { useSignal } from "@preact/signals";
 import { useEffect, useRef } from "preact/hooks";
+import { searchedName } from "../../../base/search";
 import { truncate } from "../../../base/wording";
 import { readablePrefixes } from "../../../client/admin/own-rights";
 import type { KeyChange } from "../../../client/index";
@@ -11,7 +12,7 @@ import { keyHash } from "../view/route";
 import { formatPreview } from "../view/values";
 import { usePage } from "./page-context";
 import { Panel } from "./panel";
-import { SearchField } from "./search-field";
+import { EXACT_NOTE, SearchField } from "./search-field";
 import { useIsTabShown } from "./use-is-visible";
 
 const CHANGES_SHOWN = 100;
@@ -19,6 +20,8 @@ const PREVIEW_LENGTH = 160;
 /** A busy store has thousands of changes a second; the table is drawn at most this often. */
 const DRAW_MS = 200;
 const RETRY_MS = 1_000;
+const NO_CHANGE = "Nothing has changed since this view was opened.";
+const NO_CHANGE_IN_PREFIX = `No key with this prefix has changed since you typed it. ${EXACT_NOTE}`;
 /**
  * After this many consecutive failures to resume, the panel watches only for new changes, because
  * the missed ones may have been compacted.
@@ -28,7 +31,7 @@ const RESUME_TRIES_MAX = 5;
 export function ChangesPanel() {
   const prefix = useSignal("");
   const rights = usePage().cluster.rights.value;
-  const prefixes = rights === null ? [] : readablePrefixes(rights, prefix.value);
+  const prefixes = rights === null ? [] : readablePrefixes(rights, searchedName(prefix.value));
   const { hasGap, isBroken, rows } = useChanges(prefixes);
   const rightsNotice = rights && describeReadLimit(rights);
   return (
@@ -44,7 +47,7 @@ export function ChangesPanel() {
       {rows.length === 0 ? (
         prefixes.length > 0 &&
         !isBroken &&
-        !hasGap && <p class="empty">Nothing has changed since this view was opened.</p>
+        !hasGap && <p class="empty">{prefix.value === "" ? NO_CHANGE : NO_CHANGE_IN_PREFIX}</p>
       ) : (
         <table>
           <thead>

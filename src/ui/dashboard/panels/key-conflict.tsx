@@ -5,11 +5,12 @@ import { diffLines, draftLines } from "../view/diff";
 import { escapeInvisible } from "../view/formats";
 import {
   describeConflict,
-  discard,
   type Edit,
+  forget,
   isSameValue,
   keepMine,
   restore,
+  takeTheirs,
 } from "../view/key-draft";
 import { describeTtlEdit, isTtlChanged } from "../view/ttl";
 import { formatPreview } from "../view/values";
@@ -33,7 +34,7 @@ export const ConflictNotice = ({ form: { draft, stored, update } }: { form: KeyF
       !stored.hasTtl &&
       !isTtlChanged(draft.ttl) &&
       " Its TTL is gone: enter a new one if it should expire."}
-    <Action label="Use theirs" onClick={() => update((old) => discard(old, stored))} />
+    <Action label="Use theirs" onClick={() => update((old) => takeTheirs(old, stored))} />
     <Action label="Keep mine" onClick={() => update((old) => keepMine(old, stored))} />
   </p>
 );
@@ -86,6 +87,7 @@ export function EarlierEdits({ form: { draft, update } }: { form: KeyForm }) {
           Discarded
           <span class="key-preview mono">{describeEdit(edit)}</span>
           <Action label="Restore" onClick={() => update((old) => restore(old, edit))} />
+          <Action label="Forget" onClick={() => update((old) => forget(old, edit))} />
         </li>
       ))}
     </ul>

@@ -1,6 +1,8 @@
 /** Shows the keys as a folder tree or as search results, with a preview of each value. */
+
 import { type Signal, useSignal } from "@preact/signals";
 import { useEffect, useMemo, useRef } from "preact/hooks";
+import { searchedName } from "../../../base/search";
 import { mayChange, readablePrefixes } from "../../../client/admin/own-rights";
 import { isComplete } from "../live/key-scan";
 import { escapeInvisible, formatCountOf } from "../view/formats";
@@ -115,7 +117,7 @@ function KeyCount({ folder }: { folder: string }) {
 
 /** Lists the keys that start with `text`, and then those that contain it. */
 export function KeySearch({ generation, onOpen, text }: KeyListProps & { text: string }) {
-  const byPrefix = useKeyNames(text, { generation });
+  const byPrefix = useKeyNames(searchedName(text), { generation });
   const hasAllByPrefix = isComplete(byPrefix.body);
   // Typing stops this scan and a pause restarts it, so each search sees the current keys. Until
   // then, the matches come from the previous result.

@@ -1,9 +1,11 @@
 /** Throughput and latency of the cluster, now and in the last hour. */
+
 import { useSignal } from "@preact/signals";
 import { useFreshness } from "../live/freshness";
-import { formatDuration, formatRate } from "../view/formats";
+import { nodeName } from "../live/node-names";
+import { formatDuration, formatRate, formatSecond } from "../view/formats";
 import { formatTotals } from "../view/load";
-import { HISTORY_MS } from "../view/load-history";
+import { describeMissingLoad, HISTORY_MS } from "../view/load-history";
 import { Choice } from "./choice";
 import { LATENCY, Plot, THROUGHPUT } from "./load-plot";
 import { usePage } from "./page-context";
@@ -28,6 +30,14 @@ export function LoadPanel() {
   const knownMs = toMs - (columns.times[0] ?? Number.POSITIVE_INFINITY) * 1_000;
   const fromMs = toMs - Math.min(rangeMs.value, Math.max(SHOWN_MS_MIN, knownMs));
   const plot = { columns, current: now, shown: { fromMs, toMs } };
+  const nodes = cluster.nodes.value.map(({ id }) => ({
+    name: nodeName(id),
+    intervals: cluster.feedOf(id)?.loadHistory.value ?? [],
+  }));
+  // The page has its own samples from then on.
+  const sampledFromMs = (load.value.times[0] ?? Number.POSITIVE_INFINITY) * 1_000;
+  const past = { fromMs, toMs: Math.min(toMs, sampledFromMs) };
+  const missing = describeMissingLoad(nodes, past, formatSecond);
   const tools = (
     <Choice
       label="Range of the plots"
@@ -37,7 +47,7 @@ export function LoadPanel() {
     />
   );
   return (
-    <Panel id="load" title="Load" note="client requests to all nodes" tools={tools}>
+    <Panel id="load" title="Load" note="client requests to the nodes that respond" tools={tools}>
       <p class="aside totals">{formatTotals(cluster.store.value, now?.watches ?? null)}</p>
       <dl class="tiles">
         <Tile title="writes/s" value={formatRate(now?.writesPerSecond ?? null)} />
@@ -47,6 +57,7 @@ export function LoadPanel() {
         <Tile title="disk syncs/s" value={formatRate(now?.syncsPerSecond ?? null)} />
         <Tile title="failed/s" value={formatRate(now?.failedPerSecond ?? null)} />
       </dl>
+      {missing !== null && <p class="aside missing-load">{missing}</p>}
       <Plot
         {...plot}
         title="Throughput"

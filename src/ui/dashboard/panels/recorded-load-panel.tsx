@@ -1,8 +1,13 @@
 /** The load of the cluster in a past period, with the values at one moment. */
 import { useMemo } from "preact/hooks";
-import type { LoadAnswer } from "../../../client/index";
-import { formatDuration, formatRate } from "../view/formats";
-import { loadAt, type RecordedLoad, toStaircase } from "../view/load-history";
+import { formatDuration, formatRate, formatSecond } from "../view/formats";
+import {
+  describeMissingLoad,
+  loadAt,
+  type NodeLoad,
+  type RecordedLoad,
+  toStaircase,
+} from "../view/load-history";
 import type { Interval } from "../view/transitions";
 import { LATENCY, Plot, type Series, THROUGHPUT } from "./load-plot";
 import { Panel } from "./panel";
@@ -14,15 +19,16 @@ const SYNCS: readonly Series<RecordedLoad>[] = [
 
 interface RecordedLoadProps {
   /** One for each node. Their times must be on the clock of `shown`. */
-  readonly answers: readonly Pick<LoadAnswer, "intervals">[];
+  readonly nodes: readonly NodeLoad[];
   readonly shown: Interval;
   /** The moment that is marked, and whose values the legends show. */
   readonly atMs: number;
   readonly timeZone: string;
 }
 
-export function RecordedLoadPanel({ answers, atMs, shown, timeZone }: RecordedLoadProps) {
-  const columns = useMemo(() => toStaircase(answers.map((one) => one.intervals)), [answers]);
+export function RecordedLoadPanel({ nodes, atMs, shown, timeZone }: RecordedLoadProps) {
+  const columns = useMemo(() => toStaircase(nodes.map((one) => one.intervals)), [nodes]);
+  const missing = describeMissingLoad(nodes, shown, (ms) => formatSecond(ms, timeZone));
   const plot = { columns, shown, timeZone, markedMs: atMs, current: loadAt(columns, atMs) };
   const slowest = { ...plot, unit: "of the slowest node", toText: formatDuration };
   return (
@@ -35,6 +41,7 @@ export function RecordedLoadPanel({ answers, atMs, shown, timeZone }: RecordedLo
         <p>No node has supplied its load for this period.</p>
       ) : (
         <>
+          {missing !== null && <p class="aside missing-load">{missing}</p>}
           <Plot
             {...plot}
             title="Throughput"

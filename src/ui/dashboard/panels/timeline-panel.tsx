@@ -2,7 +2,7 @@
 import { useSignal } from "@preact/signals";
 import { wallMs } from "../live/clock";
 import { useFreshness } from "../live/freshness";
-import { axisTicks, roleSpans } from "../view/transitions";
+import { axisTicks, roleSpans, silentSpans } from "../view/transitions";
 import { Choice } from "./choice";
 import { usePage } from "./page-context";
 import { Timeline } from "./timeline";
@@ -19,13 +19,15 @@ export function TimelinePanel() {
   const behindSince = cluster.feeds.value.flatMap((feed) => feed.behindSinceMs.value ?? []);
   useFreshness("the timeline", behindSince.length > 0 ? Math.min(...behindSince) : null);
   const shown = { fromMs: wallMs.value - rangeMs.value, toMs: wallMs.value };
-  const lanes = cluster.nodes.value.map(({ id }) => {
+  const lanes = cluster.nodes.value.map(({ connectivity, id }) => {
     const feed = cluster.feedOf(id);
-    const spans = roleSpans(feed?.transitions.value ?? [], feed?.outages.value ?? [], shown, {
-      others: cluster.transitions.value.filter(({ node }) => node !== id),
-      state: feed?.live.value?.state ?? null,
-    });
-    return { id, spans };
+    const own = feed?.transitions.value ?? [];
+    const others = cluster.transitions.value.filter(({ node }) => node !== id);
+    if (own.length === 0 && connectivity === "lost") {
+      return { id, spans: silentSpans(id, others, performance.timeOrigin, shown) };
+    }
+    const state = feed?.live.value?.state ?? null;
+    return { id, spans: roleSpans(own, feed?.outages.value ?? [], shown, { others, state }) };
   });
   const ticks = axisTicks(shown).map((age) => ({ atMs: shown.toMs - age, label: seconds(age) }));
   const transitions = cluster.transitions.value;

@@ -3,6 +3,7 @@
 import { useSignal } from "@preact/signals";
 import { useEffect } from "preact/hooks";
 import { formatName } from "../../../base/control-characters";
+import { searchedName, toSearchText } from "../../../base/search";
 import { formatBytes, truncate } from "../../../base/wording";
 import type { BudgetUsage, OwnerUsage, PrefixUsage, UsageAnswer } from "../../../client/index";
 import { nowMs } from "../live/clock";
@@ -13,7 +14,7 @@ import { describeReadLimit } from "../view/rights";
 import { usePage } from "./page-context";
 import { Panel } from "./panel";
 import { ReadStatus } from "./read-status";
-import { SearchField } from "./search-field";
+import { EXACT_NOTE, SearchField } from "./search-field";
 import { Table } from "./table";
 import { useRead } from "./use-read";
 
@@ -29,7 +30,9 @@ export function UsagePanels() {
   const prefix = useSignal("");
   const turn = useSignal(0);
   const usage = useRead(prefix.value, turn.value, () =>
-    cluster.client().inspection.usage({ prefix: prefix.peek(), timeoutMs: SCAN_TIMEOUT_MS }),
+    cluster
+      .client()
+      .inspection.usage({ prefix: searchedName(prefix.peek()), timeoutMs: SCAN_TIMEOUT_MS }),
   );
   const { body } = usage;
   useEffect(() => {
@@ -60,9 +63,13 @@ export function UsagePanels() {
         tools={<SearchField label="Key prefix" placeholder="Within a prefix" text={prefix} />}
       >
         {body && body.prefixes.length > 0 && (
-          <Prefixes usage={body} onOpen={(opened) => (prefix.value = opened)} />
+          <Prefixes usage={body} onOpen={(opened) => (prefix.value = toSearchText(opened))} />
         )}
-        {body?.prefixes.length === 0 && <p class="empty">No key was found.</p>}
+        {body?.prefixes.length === 0 && (
+          <p class="empty">
+            {prefix.value === "" ? "No key was found." : `No key has this prefix. ${EXACT_NOTE}`}
+          </p>
+        )}
         {readLimit !== null && <p class="aside">{readLimit}</p>}
       </Panel>
       <div class="row budgets-row">

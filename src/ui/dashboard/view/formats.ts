@@ -38,6 +38,10 @@ export function formatClockTime(wallMs: number, timeZone?: string): string {
   return format.format(wallMs);
 }
 
+/** Formats a time as `14:03:27`. */
+export const formatSecond = (wallMs: number, timeZone?: string): string =>
+  formatClockTime(wallMs, timeZone).slice(0, 8);
+
 /** Control characters, line breaks, invisible spaces and marks that change the text direction. */
 const INVISIBLE = /[\p{Cc}\p{Zl}\p{Zp}\u200b\u200e\u200f\u202a-\u202e\u2066-\u2069\ufeff]/gu;
 const ESCAPES: Readonly<Record<string, string>> = { "\n": "\\n", "\r": "\\r", "\t": "\\t" };

@@ -30,9 +30,14 @@ export interface Edit {
   readonly base: KeyVersion;
 }
 
+export interface EarlierEdit extends Edit {
+  /** Whether the user has asked to drop it. Any other one counts as unsaved. */
+  readonly isDiscarded: boolean;
+}
+
 export interface Draft extends Edit {
   /** The edits that were set aside, newest first. */
-  readonly earlier: readonly Edit[];
+  readonly earlier: readonly EarlierEdit[];
   readonly isSaving: boolean;
   /** The revision of the form's last write, until a read includes it. Otherwise 0. */
   readonly unreadRevision: number;
@@ -112,13 +117,27 @@ export function describeConflict({ base }: Draft, stored: KeyVersion): string {
 /** Keeps the form, so that the next save overwrites `stored`. */
 export const keepMine = (draft: Draft, stored: KeyVersion): Draft => ({ ...draft, base: stored });
 
-function setAside(draft: Draft): Draft {
+function setAside(draft: Draft, isDiscarded = false): Draft {
+  if (!isEdited(draft)) return draft;
   const { base, earlier, name, ttl, value } = draft;
-  return isEdited(draft) ? { ...draft, earlier: [{ name, value, ttl, base }, ...earlier] } : draft;
+  return { ...draft, earlier: [{ name, value, ttl, base, isDiscarded }, ...earlier] };
 }
 
 /** Loads `stored` into the form. */
-export const discard = (draft: Draft, stored = ABSENT): Draft => load(setAside(draft), stored);
+export const discard = (draft: Draft, stored = ABSENT): Draft =>
+  load(setAside(draft, true), stored);
+
+/** Like `discard`, but the user may still want to merge the edit. */
+export const takeTheirs = (draft: Draft, stored: KeyVersion): Draft =>
+  load(setAside(draft), stored);
+
+export const hasUnsavedEdit = (draft: Draft): boolean =>
+  isEdited(draft) || draft.earlier.some(({ isDiscarded }) => !isDiscarded);
+
+export const forget = (draft: Draft, edit: Edit): Draft => ({
+  ...draft,
+  earlier: draft.earlier.filter((other) => other !== edit),
+});
 
 /** Puts a value from the key's history into the form. */
 export const withValue = (draft: Draft, value: DraftValue): Draft => ({
@@ -128,8 +147,8 @@ export const withValue = (draft: Draft, value: DraftValue): Draft => ({
 
 /** Brings back an earlier edit. It conflicts with any write since it began. */
 export function restore(draft: Draft, edit: Edit): Draft {
-  const { earlier } = setAside(draft);
-  return { ...draft, ...edit, earlier: earlier.filter((other) => other !== edit) };
+  const { base, name, ttl, value } = edit;
+  return { ...forget(setAside(draft), edit), name, value, ttl, base };
 }
 
 /** A set without the lease would detach the key from it. */

@@ -1,5 +1,7 @@
 /** Sorts leased keys into locks and folders. The key of a lock ends with its lease, in hex. */
+
 import { formatName } from "../../../base/control-characters";
+import { matcherOf, searchedNames } from "../../../base/search";
 import { truncate } from "../../../base/wording";
 import type { LeaseStatus, ListedKey, LockQueue } from "../../../client/index";
 import { escapeKey, formatNameList, keyTitle } from "./formats";
@@ -18,6 +20,26 @@ export function locksAmong(keys: readonly LeasedKey[]): readonly string[] {
     return key.length > end.length && key.endsWith(end) ? key.slice(0, -end.length) : [];
   });
   return [...new Set(names)].toSorted();
+}
+
+const LOCKS_PER_PAGE = 20;
+
+interface LockSearch {
+  readonly text: string;
+  /** The last name of the previous page. */
+  readonly after?: string | undefined;
+  /** Whether `names` may lack locks. Those can still be read by their exact names. */
+  readonly isTruncated: boolean;
+}
+
+/** Returns a page of the names that match, the cursor of the next, and the number of matches. */
+export function findLocks(names: readonly string[], { after = "", isTruncated, text }: LockSearch) {
+  const matches = names.filter(matcherOf(text));
+  const candidates = new Set([...matches, ...(isTruncated ? searchedNames(text) : [])]);
+  const rest = [...candidates].filter((name) => name > after).sort();
+  const page = rest.slice(0, LOCKS_PER_PAGE);
+  const next = rest.length > page.length ? (page.at(-1) ?? null) : null;
+  return { page, next, count: matches.length };
 }
 
 export const hasUnlistedKeys = ({ key_count, keys }: LeaseStatus) => keys.length < key_count;
@@ -64,9 +86,9 @@ export function groupLeases(
       const name = { parent, title: key.slice(parent.length), depth: 1 };
       return { name, lease, status: statuses.get(lease) };
     });
-  const wanted = text.toLowerCase();
+  const isMatch = matcherOf(text);
   const matches = ({ lease, status }: LeaseRow, names: readonly string[]) =>
-    [lease, status?.owner, ...names].some((field) => field?.toLowerCase().includes(wanted));
+    [lease, status?.owner, ...names].some((field) => field !== undefined && isMatch(field));
   const keyRows = instances.filter((row) => matches(row, [row.name.parent + row.name.title]));
 
   // A lease that no key row shows can still match by another key, such as that of a lock.

@@ -1,6 +1,8 @@
 /** The load of the cluster in the past, from the intervals that its nodes have kept. */
+
 import type { LoadAnswer, LoadInterval } from "../../../client/index";
 import { countServed, type LoadColumns, maxKnown, type PlottedLoad } from "./load";
+import { clip, type Interval } from "./transitions";
 
 /** The width of a plotted step, which is the usual length of an interval. */
 const STEP_MS = 5_000;
@@ -156,4 +158,47 @@ export function loadAt<Row>({ loads, times }: LoadColumns<Row>, wallMs: number):
   const at = times.findLastIndex((time) => time <= wallMs / 1_000);
   const hasEnded = wallMs > (times.at(-1) ?? 0) * 1_000 + STEP_MS;
   return hasEnded ? undefined : loads[at];
+}
+
+/** The start of a node, which has served nothing yet, may lack an interval. */
+const MISSING_MS_MIN = STEP_MS;
+
+/**
+ * Returns the parts of `shown` in which another node has recorded its load, and this one has not.
+ * A node forgets its load when it restarts.
+ */
+function findMissingLoad(
+  own: readonly LoadInterval[],
+  all: readonly LoadInterval[],
+  shown: Interval,
+): readonly Interval[] {
+  const startOf = (one: LoadInterval): number => one.wall_ms - one.interval_ms;
+  const fromMs = Math.max(shown.fromMs, Math.min(...all.map(startOf)));
+  const toMs = Math.min(shown.toMs, Math.max(...all.map(({ wall_ms }) => wall_ms)));
+  const starts = [fromMs, ...own.map(({ wall_ms }) => wall_ms)];
+  const ends = [...own.map(startOf), toMs];
+  return starts
+    .flatMap((atMs, at) => clip({ fromMs: atMs, toMs: ends[at] ?? toMs }, { fromMs, toMs }))
+    .filter((gap) => gap.toMs - gap.fromMs > MISSING_MS_MIN);
+}
+
+export interface NodeLoad {
+  readonly name: string;
+  readonly intervals: readonly LoadInterval[];
+}
+
+/** Says which nodes the plots lack, and when. Returns null if they have all. */
+export function describeMissingLoad(
+  nodes: readonly NodeLoad[],
+  shown: Interval,
+  formatTime: (atMs: number) => string,
+): string | null {
+  const all = nodes.flatMap(({ intervals }) => intervals);
+  const parts = nodes.flatMap(({ intervals, name }) => {
+    const gaps = findMissingLoad(intervals, all, shown);
+    const periods = gaps.map((gap) => `from ${formatTime(gap.fromMs)} to ${formatTime(gap.toMs)}`);
+    return periods.length === 0 ? [] : `node ${name} ${periods.join(" and ")}`;
+  });
+  if (parts.length === 0) return null;
+  return `The plots can be too low, because they lack ${parts.join(", and ")}.`;
 }

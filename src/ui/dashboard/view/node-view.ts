@@ -130,3 +130,12 @@ const TITLES: Readonly<Record<Role, string>> = {
 /** The title of a role; a pre-candidate has its own. */
 export const roleTitle = (role: Role, path: string | null = null): string =>
   path === "preCandidate" ? "Pre-candidate" : TITLES[role];
+
+/** Returns the first of the `preferred` nodes that responds, or else any node that does. */
+export function chooseShownNode(
+  nodes: readonly NodeView[],
+  preferred: readonly (number | null)[],
+): NodeView | null {
+  const ranked = [...preferred.flatMap((id) => nodes.filter((node) => node.id === id)), ...nodes];
+  return ranked.find(({ connectivity }) => connectivity !== "lost") ?? ranked[0] ?? null;
+}

@@ -135,6 +135,22 @@ export function roleSpans(
 }
 
 /**
+ * Returns the lane of a node that has not responded since the page was loaded. It begins when the
+ * other nodes last lost their link to it, or else at `loadedAtMs`.
+ */
+export function silentSpans(
+  id: number,
+  others: readonly Transition[],
+  loadedAtMs: number,
+  shown: Interval,
+): readonly RoleSpan[] {
+  const links = others.filter(({ machine }) => machine === `link/${id}`);
+  const opened = links.findLastIndex(({ to }) => isOpen(to));
+  const fromMs = Math.min(loadedAtMs, links[opened + 1]?.wall_ms ?? loadedAtMs);
+  return clip<RoleSpan>({ fromMs, toMs: shown.toMs, role: "lost", term: 0 }, shown);
+}
+
+/**
  * Returns the transitions that begin or end a role. Link retries can push all of them out of the
  * retained history, so the role at the oldest retained transition is inferred.
  */

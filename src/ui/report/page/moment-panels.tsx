@@ -47,10 +47,17 @@ export function PastCluster({ model }: { model: ReportModel }) {
 }
 
 export function PastLoad({ model }: { model: ReportModel }) {
-  const answers = useMemo(() => model.content.data.nodes.flatMap(({ load }) => load ?? []), []);
+  const nodes = useMemo(
+    () =>
+      model.histories.map(({ records: { id, load, name } }) => ({
+        name: name ?? `${id}`,
+        intervals: load?.intervals ?? [],
+      })),
+    [],
+  );
   return (
     <RecordedLoadPanel
-      answers={answers}
+      nodes={nodes}
       shown={model.shown.value}
       atMs={model.atMs.value}
       timeZone={TIME_ZONE}

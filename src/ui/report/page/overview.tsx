@@ -58,7 +58,7 @@ function Summary({ model }: { model: ReportModel }) {
                   </span>
                 </summary>
                 <p>{incident.text}</p>
-                <button type="button" onClick={() => model.focus(incident)}>
+                <button type="button" onClick={() => goTo(model, incident)}>
                   Go to this incident
                 </button>
               </details>
@@ -79,6 +79,15 @@ function Summary({ model }: { model: ReportModel }) {
       )}
     </>
   );
+}
+
+/** In a long report, the time control lies below the fold. */
+function goTo(model: ReportModel, incident: Incident): void {
+  model.focus(incident);
+  const control = document.querySelector(".time-control");
+  // The control is sticky, so only its parent has a fixed position.
+  control?.parentElement?.scrollIntoView();
+  control?.querySelector("input")?.focus({ preventScroll: true });
 }
 
 /** An uncertain time is shown as a range. One on another day than `endMs` has its date. */

@@ -35,6 +35,8 @@ export interface Absence extends Period {
   readonly intent?: { readonly code: StopCode; readonly atMs: number };
   /** What the records show at `toMs`. After a `gap`, the node returned at an unknown time. */
   readonly ending: "started" | "responded" | "resumed" | "gap";
+  /** The first evidence of its return. Only after a `gap` is that later than `toMs`. */
+  readonly returnedByMs?: number;
   /** Whether `start` only shows when the process stopped responding, and not when it ended. */
   readonly mayHaveHung?: boolean;
 }
@@ -173,12 +175,17 @@ const relinkedMs = ({ accepted, linked }: Sightings, afterMs: number): number =>
   Math.min(...[...linked, ...accepted].map(({ fromMs }) => fromMs).filter((ms) => ms >= afterMs));
 
 /** Returns when an absence ended. In a gap, it lasts only as long as a peer saw it. */
-function findReturn(run: Run, next: Run | undefined, seen: Sightings) {
-  if (next && run.isContinued) return { toMs: next.fromMs, ending: "started" } as const;
+function findReturn(
+  run: Run,
+  next: Run | undefined,
+  seen: Sightings,
+): Pick<Absence, "ending" | "returnedByMs" | "toMs"> {
+  if (next && run.isContinued) return { toMs: next.fromMs, ending: "started" };
   const toMs = relinkedMs(seen, run.toMs + CLOSE_MS_MAX);
   const unseen = { fromMs: run.toMs + CLOSE_MS_MAX, toMs: Math.min(toMs, next?.fromMs ?? toMs) };
   const gapMs = subtract(unseen, seen.lost)[0]?.fromMs ?? unseen.toMs;
-  return { toMs: next ? gapMs : toMs, ending: next && gapMs < toMs ? "gap" : "responded" } as const;
+  if (next && gapMs < toMs) return { toMs: gapMs, ending: "gap", returnedByMs: unseen.toMs };
+  return { toMs: next ? gapMs : toMs, ending: "responded" };
 }
 
 /** Returns the absence that follows a run, or null if the records do not show one. */
@@ -186,7 +193,8 @@ function findEnd(node: number, run: Run, next: Run | undefined, seen: Sightings)
   const { exit, toMs: lastMs, transitions } = run;
   // The record of the exit may be among those that are missing.
   if (lastMs === NEVER_MS || (exit === null && next && !run.isContinued)) return null;
-  const { ending, toMs } = findReturn(run, next, seen);
+  const end = findReturn(run, next, seen);
+  const { toMs } = end;
   const lost = seen.lost.filter((link) => link.toMs > lastMs && link.start.earliestMs < toMs);
   const goneMs = Math.min(...lost.map((link) => link.notListeningMs).filter((ms) => ms > lastMs));
   const stopping = transitions.findLast((each) => causeOf(each, "stopping"));
@@ -196,8 +204,7 @@ function findEnd(node: number, run: Run, next: Run | undefined, seen: Sightings)
     kind,
     start,
     fromMs: start.atMs,
-    toMs,
-    ending,
+    ...end,
     ...(stopping && code && { intent: { code, atMs: stopping.wall_ms } }),
     ...(exit && { exit }),
   });

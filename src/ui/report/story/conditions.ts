@@ -20,6 +20,8 @@ import type { Records, Span } from "./records";
 
 /** A condition that returns within this time is the same incident. */
 const RELAPSE_MS_MAX = 5_000;
+/** Faster syncs cause no outage, so only the timeline and the plot of the disk show them. */
+const NOTABLE_SYNC_MS_MIN = 100;
 
 /** A node notices some changes late, and then records how long ago they happened. */
 const changedMs = (record: Transition): number =>
@@ -29,6 +31,8 @@ interface Condition extends Pick<Fault, "kind" | "caveat"> {
   readonly machine: string;
   readonly states: readonly string[];
   title(nodes: readonly number[], spans: readonly Span[]): string;
+  /** Whether the episode is too mild to be an incident. */
+  isMinor?(spans: readonly Span[]): boolean;
   /** Continues the first sentence. */
   detail?(spans: readonly Span[]): string;
 }
@@ -44,7 +48,8 @@ function findEpisodes(records: Records, condition: Condition): readonly Fault[] 
       const endMs = span.left && span.left.from === "slow" ? changedMs(span.left) : span.toMs;
       return { ...span, fromMs, toMs: Math.max(fromMs, endMs) };
     });
-  return groupOverlapping(spans, RELAPSE_MS_MAX).map((group) => {
+  const groups = groupOverlapping(spans, RELAPSE_MS_MAX).filter((one) => !condition.isMinor?.(one));
+  return groups.map((group) => {
     const [nodes, period] = [[...new Set(group.map(({ node }) => node))], cover(group)];
     const title = condition.title(nodes, group);
     // The change happened up to one sample before its record, and a sample can be late.
@@ -98,6 +103,9 @@ export function findConditions(records: Records): readonly Fault[] {
       machine: "disk",
       states: ["slow", "stalled"],
       title: (nodes, spans) => disks(nodes, slowestSyncMs(spans) > 0 ? "slow" : "stalled"),
+      isMinor: (spans) =>
+        spans.every(({ inside }) => inside.every(({ to }) => to !== "stalled")) &&
+        slowestSyncMs(spans) < NOTABLE_SYNC_MS_MIN,
       detail(spans) {
         const syncMs = slowestSyncMs(spans);
         return syncMs > 0 ? `: syncs took about ${duration(syncMs)}` : ": syncs were overdue";

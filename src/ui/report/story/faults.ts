@@ -48,6 +48,8 @@ export interface Fault extends Period {
   readonly endings?: readonly string[];
   /** Whether it may have lasted beyond `toMs`, where the records have a gap. */
   readonly hasGap?: boolean;
+  /** The latest possible end, if a gap can make that later than `toMs`. */
+  readonly endedByMs?: number;
   /** What the records do not show about it. */
   readonly caveat?: string;
 }

@@ -116,9 +116,8 @@ function describePartition(partition: Partition, { records, tenures }: Contacts)
   const others = breaks.some((each) => each.hasLostLink) ? records.nodes(peers) : "the majority";
   const verb = parts.every(({ isRemainder }) => isRemainder) ? "remained" : "was";
   const title = `${subject} ${verb} cut off from ${others}`;
-  const ended = breaks.filter((each) => each.hasReopened && each.toMs - toMs < PART_MS_MIN);
-  const regained = peersOf(node, ended);
-  const whom = regained.length < peers.length ? ` to ${records.nodes(regained)}` : "";
+  const reopened = breaks.filter(({ hasReopened }) => hasReopened);
+  const ended = reopened.filter((each) => each.toMs - toMs < PART_MS_MIN);
   const length = formatLength(
     partition,
     ended.some((each) => each.toMs === toMs),
@@ -138,11 +137,30 @@ function describePartition(partition: Partition, { records, tenures }: Contacts)
     ...(lost && {
       localEffect: `${name} could not serve writes ${formatLength(lost, lost.hasEnded)}`,
     }),
-    ...(ended.length > 0 && {
-      endings: [`${name} had reconnected${whom} by ${formatUpperBound(cover(ended).toMs)}`],
-    }),
+    ...(ended.length > 0 && { endings: [describeReconnection(partition, ended, records)] }),
     caveat:
       "the records do not show why nodes lost contact, and nodes reconnect up to 3 s " +
       "after the cause is gone",
   };
+}
+
+/** Names every peer, unless the node reconnected to all of them together. */
+function describeReconnection(
+  { breaks, node }: Partition,
+  ended: readonly Break[],
+  records: Contacts["records"],
+): string {
+  const by = (some: readonly Break[]): string => `by ${formatUpperBound(cover(some).toMs)}`;
+  const regained = peersOf(node, ended);
+  const others = peersOf(node, breaks).filter((peer) => !regained.includes(peer));
+  const start = `${records.nodes([node])} had reconnected`;
+  if (others.length === 0) return `${start} ${by(ended)}`;
+  const breaksWith = (peer: number) => breaks.filter((each) => involves(each, peer));
+  const later = others.filter((peer) => breaksWith(peer).every(({ hasReopened }) => hasReopened));
+  const unknown = others.filter((peer) => !later.includes(peer));
+  return [
+    `${start} to ${records.nodes(regained)} ${by(ended)}`,
+    later.length > 0 ? `, and to ${records.nodes(later)} ${by(later.flatMap(breaksWith))}` : "",
+    unknown.length > 0 ? `; the records show no reconnection to ${records.nodes(unknown)}` : "",
+  ].join("");
 }

@@ -107,6 +107,9 @@ function describeGroup(
     title: `${subject} ${verbOf(group)}`,
     toMs: Math.max(...group.map(endMs)),
     sentences: [`${subject} ${describeOnset(group, formatMoment(start))}`],
+    endedByMs: Math.max(
+      ...group.map((each) => endMs({ ...each, toMs: each.returnedByMs ?? each.toMs })),
+    ),
     hasGap: group.some(({ ending }) => ending === "gap"),
     endings: [...endings].map(
       ([ending, own]) => `${records.nodes(own.map(({ node }) => node))} ${ending}`,

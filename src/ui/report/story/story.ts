@@ -45,7 +45,7 @@ export interface Incident {
   readonly nodes: readonly number[];
   readonly from_ms: number;
   readonly from_bounds: Bounds;
-  /** Null if it had not ended by the end of the records. */
+  /** Null if it had not ended by the end of the records. After a gap, it is the latest end. */
   readonly to_ms: number | null;
   readonly title: string;
   readonly text: string;
@@ -70,7 +70,7 @@ export function writeStory(data: ReportData): Story {
     .sort((a, b) => a.fault.fromMs - b.fault.fromMs);
   const incidents = found.map((each): Incident => {
     const { fromMs, kind, nodes, start, title } = each.fault;
-    const { toMs } = periodOf(each);
+    const toMs = Math.max(periodOf(each).toMs, each.fault.endedByMs ?? 0);
     return {
       kind,
       nodes,

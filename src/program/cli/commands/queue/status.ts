@@ -16,7 +16,7 @@ interface ListOptions {
 export function addQueueStatus(queue: CommandUnknownOpts, run: Run): void {
   queue
     .command("list")
-    .description("list the queues that have jobs, workers or a pause")
+    .description("list the queues that have jobs, kept results, workers or a pause")
     .argument("[prefix]", "list only the queues whose names have this prefix")
     // Scripts pass this to get a complete list, which they now get without it.
     .addOption(new Option("--scan").hideHelp())
@@ -78,7 +78,7 @@ const WORKER_COLUMNS: readonly Column<WorkerStatus>[] = [
 ];
 
 function renderQueues(rows: readonly QueueRow[], context: Context): string {
-  if (rows.length === 0) return "no queue with jobs or workers was found\n";
+  if (rows.length === 0) return "no queue with jobs, kept results or workers was found\n";
   const hasPause = rows.some(({ paused }) => paused);
   return renderTable(rows, [...QUEUE_COLUMNS, ...(hasPause ? [PAUSED_COLUMN] : [])], context);
 }

@@ -1,4 +1,5 @@
 /** Shows everything about one job, or the kept result of a completed one. */
+
 import { useSignal } from "@preact/signals";
 import { useEffect, useMemo, useRef } from "preact/hooks";
 import { truncate } from "../../../../base/wording";
@@ -13,6 +14,7 @@ import { formatValue, sizeOf } from "../../view/values";
 import { Outcome } from "../outcome";
 import { usePage } from "../page-context";
 import { ReadStatus } from "../read-status";
+import { EXACT_NOTE } from "../search-field";
 import { useModal } from "../use-modal";
 import { useRead } from "../use-read";
 import { type Actions, JobButtons } from "./actions";
@@ -57,7 +59,9 @@ export function JobDialog({ actions, id, route: { name, state } }: JobDialogProp
       </header>
       <Outcome of={actions.outcome} />
       <ReadStatus subject="the job" reading={reading} />
-      {job === null && <p>This queue has no job with this ID, and keeps no result of one.</p>}
+      {job === null && (
+        <p>This queue has no job with this ID, and keeps no result of one. {EXACT_NOTE}</p>
+      )}
       {job && (
         <dl>
           {jobFacts(job, wallMs.value).map(([title, text]) => (

@@ -1,14 +1,15 @@
 /** Pages through the jobs in one state. */
 
-import { type Signal, useSignal } from "@preact/signals";
+import { useSignal } from "@preact/signals";
 import { useRef } from "preact/hooks";
 import type { JobRow } from "../../../../client/overview/job-rows";
 import { turnOf, wallMs } from "../../live/clock";
 import { type Previews, readJobRows, readPreviews } from "../../live/job-reads";
-import { escapeKey, formatCount } from "../../view/formats";
+import { escapeKey } from "../../view/formats";
 import { type JobField, jobColumns, jobIdentity } from "../../view/jobs";
 import { type QueueRoute, queueHash } from "../../view/route";
 import { usePage } from "../page-context";
+import { Pager } from "../pager";
 import { ReadStatus } from "../read-status";
 import { Table } from "../table";
 import { useRead } from "../use-read";
@@ -47,9 +48,10 @@ export function JobTable({ actions, route }: JobTableProps) {
             : `No ${route.state} job was found so far. The next page continues the search.`}
         </p>
       )}
-      {(cursor !== undefined || nextCursor !== null) && (
-        <Pager cursors={cursors} nextCursor={nextCursor} />
-      )}
+      <Pager subject="jobs" cursors={cursors} nextCursor={nextCursor}>
+        {/* A cursor keeps the revision of the first page. */}
+        {cursor !== undefined && <span>To see newer jobs, return to the first page.</span>}
+      </Pager>
     </>
   );
 }
@@ -93,34 +95,5 @@ function Rows({ actions, jobs, route }: JobTableProps & { readonly jobs: readonl
         );
       })}
     </Table>
-  );
-}
-
-interface PagerProps {
-  readonly cursors: Signal<readonly string[]>;
-  readonly nextCursor: string | null;
-}
-
-function Pager({ cursors, nextCursor }: PagerProps) {
-  const current = cursors.value;
-  // A `disabled` button would lose the keyboard's focus while a page is loading.
-  const button = (label: string, target: readonly string[] | null) => (
-    <button
-      type="button"
-      aria-disabled={target === null}
-      onClick={() => (cursors.value = target ?? current)}
-    >
-      {label}
-    </button>
-  );
-  return (
-    <nav class="panel-foot pager" aria-label="Pages of jobs">
-      {button("First", current.length > 0 ? [] : null)}
-      {button("Previous", current.length > 0 ? current.slice(0, -1) : null)}
-      {button("Next", nextCursor === null ? null : [...current, nextCursor])}
-      <span role="status">Page {formatCount(current.length + 1)}</span>
-      {/* A cursor keeps the revision of the first page. */}
-      {current.length > 0 && <span>To see newer jobs, return to the first page.</span>}
-    </nav>
   );
 }

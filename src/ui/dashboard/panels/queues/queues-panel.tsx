@@ -1,5 +1,7 @@
 /** Lists the job queues, or shows the one that the route names. */
+
 import { type Signal, useSignal } from "@preact/signals";
+import { searchedName } from "../../../../base/search";
 import type { QueueStatus } from "../../../../client/index";
 import { findQueues } from "../../../../client/overview/find-queues";
 import { turnOf, wallMs } from "../../live/clock";
@@ -21,26 +23,31 @@ const HEADINGS = ["Name", "Ready", "Delayed", "Active", "Dead", "Workers", "Olde
 
 export function QueuesPanels() {
   const { queue } = usePage().route.value;
-  const prefix = useSignal("");
+  const search = useSignal("");
   // The key discards the rows and dialogs of the previous queue.
-  return queue ? <OpenQueue key={queue.name} route={queue} /> : <QueueList prefix={prefix} />;
+  return queue ? <OpenQueue key={queue.name} route={queue} /> : <QueueList search={search} />;
 }
 
-function QueueList({ prefix }: { readonly prefix: Signal<string> }) {
+function QueueList({ search }: { readonly search: Signal<string> }) {
   const { cluster } = usePage();
   const rights = cluster.rights.value;
-  const reading = useRead(rights && prefix.value, turnOf(STATUS_REFRESH_MS), () =>
-    findQueues(cluster.client(), { prefix: prefix.peek(), limit: QUEUES_SHOWN }),
+  const reading = useRead(rights && search.value, turnOf(STATUS_REFRESH_MS), () =>
+    findQueues(cluster.client(), {
+      prefix: "",
+      search: search.peek() || undefined,
+      limit: QUEUES_SHOWN,
+    }),
   );
   const { body, failure } = reading;
   const queues = body?.items;
+  const wanted = searchedName(search.value);
   const readLimit = rights && describeReadLimit(rights);
   return (
     <Panel
       id="queues"
       title="Queues"
-      note={body?.more ? `the first ${QUEUES_SHOWN}` : undefined}
-      tools={<SearchField label="Queue name prefix" placeholder="Name prefix" text={prefix} />}
+      note={body?.more ? `the first ${QUEUES_SHOWN}; search to find others` : undefined}
+      tools={<SearchField label="Queue name" placeholder="Search queues" text={search} />}
     >
       <ReadStatus subject="the queues" reading={reading} />
       {queues !== undefined && queues.length > 0 && (
@@ -51,13 +58,13 @@ function QueueList({ prefix }: { readonly prefix: Signal<string> }) {
         </Table>
       )}
       {queues?.length === 0 && failure === null && (
-        <p class="empty">No queue with jobs or workers was found.</p>
+        <p class="empty">No queue with jobs, kept results or workers was found.</p>
       )}
-      {/* A queue without jobs and workers can still have kept results. */}
-      {prefix.value !== "" && !queues?.some(({ name }) => name === prefix.value) && (
+      {/* An empty queue can be paused in advance, and one can be beyond the first page. */}
+      {wanted !== "" && !queues?.some(({ name }) => name === wanted) && (
         <p class="aside">
-          <a href={queueHash({ name: prefix.value, state: "ready" })}>
-            Open the queue {escapeKey(prefix.value)}
+          <a href={queueHash({ name: wanted, state: "ready" })}>
+            Open the queue {escapeKey(wanted)}
           </a>
         </p>
       )}
