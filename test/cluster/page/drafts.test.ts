@@ -84,6 +84,7 @@ testWithNode("a TTL conflicts with another write, and both are shown", async ({ 
   await button(page, "Use theirs").click();
   await waitForValue(page, "permanent");
   expect(await field(page, "TTL").inputValue()).toBe("");
+  expect(await asksBeforeReload(page)).toBe(true);
   await button(page, "Restore").click();
   await button(page, "Keep mine").click();
   await button(page, "Set").click();

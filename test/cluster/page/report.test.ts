@@ -106,6 +106,8 @@ test.skipIf(!hasBrowser)(
             .getByRole("button", { name: /^Go to/ })
             .last()
             .click();
+          expect(await page.evaluate("document.activeElement.type")).toBe("range");
+          expect((await page.locator(".time-control").boundingBox()).y).toBeLessThan(300);
           const moment = await page.locator(".moment").getAttribute("datetime");
           expect(Date.parse(moment ?? "")).toBeGreaterThan(story.incidents.at(-1)?.from_ms ?? NaN);
           expect(await roleOf(page, leader)).toBe("lost");

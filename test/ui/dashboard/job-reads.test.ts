@@ -1,8 +1,10 @@
 /** What the queues view reads and changes, on a simulated node. */
+
 import { expect, test } from "bun:test";
+import { findQueues } from "../../../src/client/overview/find-queues";
 import { findJob } from "../../../src/client/overview/job-rows";
-import { readJobRows, readPreviews } from "../../../src/ui/dashboard/live/job-reads";
-import { jobActions } from "../../../src/ui/dashboard/view/queue-actions";
+import { readJobRows, readPreviews, resolveJobId } from "../../../src/ui/dashboard/live/job-reads";
+import { jobActions, pauseAction } from "../../../src/ui/dashboard/view/queue-actions";
 import { startStage } from "../../client/queue/queue-stage";
 
 const HOUR_MS = 3_600_000;
@@ -74,4 +76,52 @@ test.each(["delayed", "dead"] as const)("actions on a %s job spare its successor
   const messages = actions.map(({ run }) => settle(run((name) => client.queue(name), {})));
   expect(messages).toEqual(many(2, expect.stringContaining("Nothing was changed")));
   expect(settle(queue.get("a"))).toEqual({ ...successor, value: 1 });
+});
+
+test("a padded ID finds its job, and a job whose ID has padding stays reachable", () => {
+  using stage = startStage();
+  const { client, queue, settle } = stage;
+  settle(queue.addMany(["a", "b", "b "].map((id) => ({ id, value: 1 }))));
+  const resolved = [" a ", "b ", "b\\u0020", " none "].map((text) =>
+    settle(resolveJobId(client, "q", text)),
+  );
+  expect(resolved).toEqual(["a", "b ", "b ", "none"]);
+});
+
+test("lists a queue while it has only kept results, also in a search", () => {
+  using stage = startStage();
+  const { client, cluster, queue, settle } = stage;
+  settle(queue.add(1));
+  const worker = settle(queue.work(() => "done", { keepMs: 5_000 }));
+  cluster.run(500);
+  settle(worker.close());
+  const find = (search) =>
+    settle(findQueues(client, { prefix: "", search })).items.map(({ name }) => name);
+  expect([find(undefined), find(" Q "), find("x")]).toEqual([["q"], ["q"], []]);
+  cluster.run(7_000);
+  expect(find(undefined)).toEqual([]);
+});
+
+test("an error that was cut says so, and a retry promises the job's own priority", () => {
+  using stage = startStage();
+  const { client, cluster, queue, settle } = stage;
+  settle(queue.add(1, { id: "a" }));
+  const options = { retryDelayMs: () => HOUR_MS, onEvent: () => {} };
+  const worker = settle(queue.work(() => Promise.reject(new Error("x".repeat(700))), options));
+  cluster.run(500);
+  settle(worker.close());
+  const job = settle(findJob(client, "q", "a"));
+  expect(job.error).toBe(`${"x".repeat(199)}…`);
+  expect(jobActions("q", { ...job, state: "dead" })[0].description).toContain("its priority");
+});
+
+test("a pause that times out says that the queue may be paused", () => {
+  using stage = startStage();
+  const { client, cluster, queue, settle } = stage;
+  const pause = pauseAction(settle(queue.status()));
+  for (const node of cluster.nodes) node.pause();
+  const failed = pause
+    .run((name) => client.queue(name), { timeoutMs: 500 })
+    .catch((error) => error);
+  expect(settle(failed).facts.outcome).toBe("unknown");
 });

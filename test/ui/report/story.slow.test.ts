@@ -142,6 +142,22 @@ test("ends a partition when the node has contact again, although one link stays 
   ]);
   expect(incidents[0].to_ms - incidents[0].from_ms).toBeLessThan(11_000);
   expect(incidents[0].text).toContain(`had reconnected to node ${other.id} by`);
+  expect(incidents[0].text).toMatch(new RegExp(`by [\\d:]+, and to node ${leader.id} by`));
+});
+
+test.each([
+  [33, []],
+  [150, ["slow_disk"]],
+])("syncs of %d ms make the incidents %j", (syncMs, kinds) => {
+  const cluster = new RecordedCluster();
+  const [{ disk }] = cluster.sim.others(cluster.sim.leader());
+  disk.syncDelayMs = () => syncMs;
+  cluster.write(15_000);
+  const data = cluster.collect();
+  expect(data.nodes.flatMap(({ transitions }) => transitions.map(({ to }) => to))).toContain(
+    "slow",
+  );
+  expect(kindsIn(writeStory(data))).toEqual(kinds);
 });
 
 test("does not take the link of a frozen peer for a sign that a node was running", () => {

@@ -69,3 +69,9 @@ test("a whole value keeps its digits, and shows bytes and invisible characters",
   expect(formatValue("a\u202e")).toBe('"a\\u202e"');
   expect(formatValue(null)).toBe("null");
 });
+
+test("says that an HTTP worker or a dead one holds a job", () => {
+  const job = { ...JOB, state: "active" } as const;
+  expect(cells({ ...job, expiresInMs: 40_000 })).toContain("over HTTP, 40 s left");
+  expect(cells({ ...job, isOrphaned: true })).toContain("lost; the job waits for another worker");
+});

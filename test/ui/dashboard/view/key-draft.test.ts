@@ -3,10 +3,13 @@ import {
   describeConflict,
   discard,
   emptyDraft,
+  forget,
   hasConflict,
+  hasUnsavedEdit,
   isEdited,
   keepMine,
   restore,
+  takeTheirs,
   toVersion,
   toWriteOptions,
   withCreated,
@@ -95,4 +98,11 @@ test("a value from the history, a restored edit and a new key set the form's edi
   expect(values(restore(draft, draft.earlier[0]))).toEqual([text("mine"), text("ancient")]);
   const created = withCreated(draft, { ...emptyDraft("a"), value: text("new") });
   expect(values(created)).toEqual([text("new"), text("ancient"), text("mine")]);
+});
+
+test("an edit that was replaced counts as unsaved, unless the user has dropped it", () => {
+  const edited = { ...read(emptyDraft("a"), stored(1, "old")), value: text("mine") };
+  const replaced = takeTheirs(edited, stored(2, "theirs"));
+  const dropped = [forget(replaced, replaced.earlier[0]), discard(edited, stored(1, "old"))];
+  expect([replaced, ...dropped].map(hasUnsavedEdit)).toEqual([true, false, false]);
 });

@@ -2,6 +2,7 @@ import { expect, test } from "bun:test";
 import {
   collectLeasedKeys,
   describeRevocation,
+  findLocks,
   groupLeases,
   isSameRevocation,
   locksAmong,
@@ -99,4 +100,18 @@ test("a revocation is outdated by other keys or another holder, but not by a ren
   expect(isSameWith({ keys: [{ key: "other" }] })).toBe(false);
   expect(isSameWith({ key_count: 2 })).toBe(false);
   expect(isSameRevocation(held, released)).toBe(false);
+});
+
+test("pages through the locks that match, and tries an exact name beyond a truncated list", () => {
+  const names = [...Array.from({ length: 30 }, (_, at) => `Batch/${10 + at}`), "Deploy/Prod"];
+  const find = (text, more = {}) => findLocks(names, { text, isTruncated: false, ...more });
+  expect(find("deploy/prod ")).toEqual({ page: ["Deploy/Prod"], next: null, count: 1 });
+  const { next, page } = find("");
+  expect([...page, ...find("", { after: next }).page]).toEqual(names);
+  expect(find("Deploy ", { isTruncated: true }).page).toEqual(["Deploy", "Deploy ", "Deploy/Prod"]);
+});
+
+test("finds a lease by an ID with padding", () => {
+  const { others } = groupLeases([], [lease("1206"), lease("7")], " 1206 ", true);
+  expect(others).toMatchObject([{ rows: [{ lease: "1206" }] }]);
 });

@@ -1,6 +1,7 @@
 import { expect, test } from "bun:test";
 import { aggregateLoad } from "../../../../src/ui/dashboard/view/load";
 import {
+  describeMissingLoad,
   fillFromHistory,
   HISTORY_MS,
   loadAt,
@@ -72,4 +73,17 @@ test("the history fills only the steps without a live sample", () => {
   const filled = fillFromHistory({ times: [6, 19], loads: [sample, sample] }, history);
   expect(filled.times).toEqual([2.5, 6, 12.5, 19]);
   expect(rates(filled)).toEqual([1, 7, 1, 7]);
+});
+
+test("names the nodes whose load is missing while another one has its own", () => {
+  const node = (name, ...endsMs) => ({ name, intervals: endsMs.map((ms) => interval(ms)) });
+  const whole = node("1", 5_000, 10_000, 15_000, 20_000);
+  const describe = (nodes, fromMs = -60_000) =>
+    describeMissingLoad(nodes, { fromMs, toMs: 60_000 }, (ms) => `${ms / 1_000} s`);
+  expect(describe([whole, node("2", 7_000, 12_000, 17_000)])).toBeNull();
+  expect(describe([whole, node("2", 20_000), node("3")])).toEndWith(
+    "lack node 2 from 0 s to 15 s, and node 3 from 0 s to 20 s.",
+  );
+  expect(describe([whole, node("2", 20_000)], 15_000)).toBeNull();
+  expect(describe([node("1"), node("2")])).toBeNull();
 });

@@ -1,5 +1,6 @@
 import { expect, test } from "bun:test";
 import {
+  chooseShownNode,
   findLeader,
   nodeView,
   parseRole,
@@ -65,4 +66,15 @@ test("maps state paths to the roles of the Raft paper", () => {
   ]);
   expect(roleTitle("candidate", "preCandidate")).toBe("Pre-candidate");
   expect(roleTitle("candidate", "candidate")).toBe("Candidate");
+});
+
+test("shows the leader while it responds, and otherwise a node that does", () => {
+  const shown = (...lost) => {
+    const nodes = [1, 2, 3].map((id) => ({
+      id,
+      connectivity: lost.includes(id) ? "lost" : "live",
+    }));
+    return chooseShownNode(nodes, [2, 3]).id;
+  };
+  expect([shown(), shown(2), shown(2, 3), shown(1, 2, 3)]).toEqual([2, 3, 1, 2]);
 });

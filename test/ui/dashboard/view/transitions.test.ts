@@ -5,6 +5,7 @@ import {
   formatStep,
   MERGED_MAX,
   mergeTransitions,
+  silentSpans,
 } from "../../../../src/ui/dashboard/view/transitions";
 import { moved } from "../samples";
 
@@ -60,4 +61,12 @@ test("spells out timers and transitions that keep their state", () => {
     "after its wait to campaign",
     "AppendEntries",
   ]);
+});
+
+test("a node that has never responded is silent since its last link was lost", () => {
+  const link = (node, wallMs, to) => moved(node, wallMs, { machine: "link/3", to });
+  const since = (others) => silentSpans(3, others, 90, { fromMs: 0, toMs: 100 });
+  const lost = [link(1, 5, "waiting"), link(1, 10, "open"), link(2, 40, "waiting")];
+  expect(since(lost)).toMatchObject([{ role: "lost", fromMs: 40, toMs: 100 }]);
+  expect(since([])).toMatchObject([{ role: "lost", fromMs: 90 }]);
 });
