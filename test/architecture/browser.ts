@@ -43,6 +43,7 @@ const NODE_NAMES = new Set(["Bun", "process", "Buffer", "require"]);
 /** Pure functions for JSON, names, durations, errors and rights, shared with the command line. */
 const SHARED_FUNCTIONS = new Set([
   "src/base/control-characters",
+  "src/base/search",
   "src/base/wording",
   "src/base/json/parts",
   "src/base/durations",

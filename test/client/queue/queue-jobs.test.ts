@@ -132,7 +132,7 @@ describe("get, reschedule and cancel", () => {
           readyAtMs: expect.any(Number),
         },
         { id: "d", revision: 2, value: "d", state: "delayed", attempts: 2, dueAtMs: HOUR },
-        { id: "a", revision: 3, value: "a", state: "active", attempts: 1 },
+        { id: "a", revision: 3, value: "a", state: "active", attempts: 1, isOrphaned: true },
         {
           id: "x",
           revision: 4,
