@@ -48,6 +48,8 @@ export class ClusterTime {
   /** An `AppendEntries` has arrived. It is not yet known whether it is from the leader. */
   onArrived({ stalledMs = 0, steadySinceMs, term, timeMs }: AppendEntries): void {
     this.#arrivedMs = timeMs;
+    if (term < (this.#term ?? 0)) return;
+    // A leader reports its last pause when a node connects. A later one shows in its messages.
     const stepMs = timeMs - this.#timeMs;
     if (steadySinceMs !== undefined) this.#steadySinceMs = steadySinceMs;
     else if (term !== this.#term) this.#steadySinceMs = 0;

@@ -16,7 +16,7 @@ import type { RaftActor } from "../raft/raft.actor";
 import type { Clock } from "../runtime/clock";
 
 /** A smaller change of the offset, such as that of a failover, is no outage. */
-const OUTAGE_MS_MIN = 2_000;
+export const OUTAGE_MS_MIN = 2_000;
 /** A new offset is certain once it has held for this long. */
 const CONFIRMATION_MS = 1_000;
 
@@ -42,7 +42,7 @@ interface Jump extends Observation {
 }
 
 export class ClockOffsets {
-  /** That of the last dated entry. A new cluster starts at the wall time. */
+  /** The offset of the last dated entry. A new cluster starts at the wall time. */
   #known: Observation = { offsetMs: 0, timeMs: 0, term: 0 };
   #jump: Jump | null = null;
 
@@ -55,17 +55,14 @@ export class ClockOffsets {
 
   /** Returns the offset of an entry that follows `revision`, or null if it is unknown. */
   ofNewEntry(entry: Entry, revision: number): number | null {
-    const { clock, raft, time } = this.options;
+    const { raft, time } = this.options;
     const { index, term, timeMs } = entry;
+    if (term !== raft.context.currentTerm) return this.ofOldEntry(entry);
+    const offsetMs = this.#currentOffsetMs(entry);
+    if (!this.#hasOutage(offsetMs)) return this.#date(entry, offsetMs);
+    if (timeMs < time.steadySinceMs) return this.ofOldEntry(entry);
     const estimateMs = Math.max(time.estimateMs, timeMs);
-    const offsetMs = clock.wallMs() - estimateMs;
-    const before = this.#known;
-    const isCurrent = term === raft.context.currentTerm;
-    if (Math.abs(offsetMs - before.offsetMs) < OUTAGE_MS_MIN) {
-      return this.#date(entry, isCurrent ? offsetMs : before.offsetMs);
-    }
-    if (!isCurrent || timeMs < time.steadySinceMs) return this.ofOldEntry(entry);
-    this.#jump = { offsetMs, timeMs: estimateMs, term, index, revision, before };
+    this.#jump = { offsetMs, timeMs: estimateMs, term, index, revision, before: this.#known };
     return this.#date(entry, offsetMs);
   }
 
@@ -73,7 +70,17 @@ export class ClockOffsets {
   ofOldEntry(entry: Entry): number | null {
     const { offsetMs, term, timeMs } = this.#known;
     const isClose = entry.term === term && entry.timeMs - timeMs < this.options.time.stepMsMax;
-    return isClose ? this.#date(entry, offsetMs) : null;
+    const isKnown = isClose || !this.#hasOutage(this.#currentOffsetMs(entry));
+    return isKnown ? this.#date(entry, offsetMs) : null;
+  }
+
+  #currentOffsetMs({ timeMs }: Entry): number {
+    const { clock, time } = this.options;
+    return clock.wallMs() - Math.max(time.estimateMs, timeMs);
+  }
+
+  #hasOutage(offsetMs: number): boolean {
+    return Math.abs(offsetMs - this.#known.offsetMs) >= OUTAGE_MS_MIN;
   }
 
   #date({ term, timeMs }: Entry, offsetMs: number): number {
@@ -85,7 +92,7 @@ export class ClockOffsets {
    * Messages that a freeze or a partition has held back also raise the offset, until the leader is
    * heard again. Returns where the times that may be wrong for that reason begin.
    */
-  takeMistake(): Pick<Jump, "index" | "revision"> | null {
+  takeInvalidJump(): Pick<Jump, "index" | "revision"> | null {
     const jump = this.#jump;
     if (jump === null) return null;
     const { clock, raft, time } = this.options;

@@ -10,9 +10,8 @@
  *     41 to 55   12:00:01      12:00:01
  *     56 to 60   12:00:02      12:05:02   after an outage of five minutes
  *
- * The difference between the two times is the *offset*. The spans are saved in a file, but are not
- * replicated, so a node has no times for the revisions that it received in a snapshot, or that
- * `ClockOffsets` cannot date.
+ * The spans are saved in a file, but are not replicated. So a node has no times for the revisions
+ * that it received in a snapshot, or that `ClockOffsets` cannot date.
  */
 import { bisect } from "../../base/bisect";
 import { type Revision, revision, type SnapshotInfo } from "../../model/types";
@@ -22,7 +21,7 @@ import type { KvReader } from "../../store/kv/kv-reader";
 import { every, type Interval, type Module } from "../raft/module";
 import type { Clock } from "../runtime/clock";
 import type { Logger } from "../runtime/logger";
-import { ClockOffsets, type ClockOffsetsOptions, type Entry } from "./clock-offsets";
+import { ClockOffsets, type ClockOffsetsOptions, type Entry, OUTAGE_MS_MIN } from "./clock-offsets";
 
 /** Revisions within this time share a span. */
 const RESOLUTION_MS = 1000;
@@ -60,8 +59,8 @@ export class RevisionTimes implements Module {
   #hasWarned = false;
   /** The revision after the last applied entry or snapshot. */
   #revision = 0;
-  /** Dates the revisions without a span. It is set after the start, a snapshot and each new gap. */
-  #undated = { revision: 0, clusterMs: 0 };
+  /** Bounds the age of revisions without a span. The start, a snapshot and each gap set it. */
+  #compactionBound = { revision: 0, clusterMs: 0 };
   #awaitsFirstNewEntry = true;
   /** The end of the log at the start. Those entries may be from before an outage. */
   #recovered = { lastIndex: 0, lastTerm: 0 };
@@ -70,7 +69,7 @@ export class RevisionTimes implements Module {
     this.#options = options;
     this.#clockOffsets = new ClockOffsets(options);
     this.#interval = every(options.clock, RESOLUTION_MS, () => {
-      this.#dropMistakes();
+      this.#dropInvalidTimes();
       this.#save();
     });
   }
@@ -97,13 +96,14 @@ export class RevisionTimes implements Module {
 
   /** Returns the time of a revision in ms since the epoch, or null if it is unknown. */
   wallMsOf(revision: Revision): number | null {
-    this.#dropMistakes();
+    this.#dropInvalidTimes();
     const span = this.#spans[this.#countSpans(({ last }) => last < revision)];
     return span !== undefined && span.first <= revision ? span.wallMs : null;
   }
 
   /** Like `wallMsOf`, but a revision without a time gets that of the next one that has any. */
   wallMsSince(revision: Revision): number | null {
+    this.#dropInvalidTimes();
     return this.#spans[this.#countSpans(({ last }) => last < revision)]?.wallMs ?? null;
   }
 
@@ -113,7 +113,7 @@ export class RevisionTimes implements Module {
    * the entry's term had begun.
    */
   wallMsOfEntry({ index, timeMs }: Entry, termStartMs: () => number): number | null {
-    this.#dropMistakes();
+    this.#dropInvalidTimes();
     const recorded = this.#offsets.findLast((offset) => offset.index <= index)?.offsetMs;
     if (recorded !== undefined) return recorded === null ? null : timeMs + recorded;
     const { clock, time } = this.#options;
@@ -122,7 +122,7 @@ export class RevisionTimes implements Module {
     // A new cluster starts at the wall time.
     const offsetMs = before === undefined ? 0 : before.wallMs - before.clusterMs;
     const nextOffsetMs = after ? after.wallMs - after.clusterMs : clock.wallMs() - time.estimateMs;
-    const hasOutageBetween = Math.abs(nextOffsetMs - offsetMs) >= RESOLUTION_MS;
+    const hasOutageBetween = Math.abs(nextOffsetMs - offsetMs) >= OUTAGE_MS_MIN;
     if (!hasOutageBetween) return timeMs + offsetMs;
     // The entry precedes that outage if it shares the second and the leader of the earlier span.
     const isInSpan = before !== undefined && timeMs - before.clusterMs < RESOLUTION_MS;
@@ -139,7 +139,7 @@ export class RevisionTimes implements Module {
 
   /** Returns the newest revision that is known to have been written by this cluster time, or 0. */
   revisionWrittenBy(clusterMs: number): Revision {
-    let newest = this.#undated.clusterMs <= clusterMs ? this.#undated.revision : 0;
+    let newest = this.#compactionBound.clusterMs <= clusterMs ? this.#compactionBound.revision : 0;
     const span = this.#spans.findLast((candidate) => candidate.clusterMs <= clusterMs);
     if (span !== undefined) {
       newest = Math.max(newest, span.lastClusterMs <= clusterMs ? span.last : span.first);
@@ -156,10 +156,10 @@ export class RevisionTimes implements Module {
   onEntryApplied(entry: Entry): void {
     const { revision } = this.#options.projection;
     if (this.#awaitsFirstNewEntry && !this.#isRecovered(entry)) {
-      this.#undated = { revision, clusterMs: entry.timeMs };
+      this.#compactionBound = { revision, clusterMs: entry.timeMs };
       this.#awaitsFirstNewEntry = false;
     }
-    this.#dropMistakes();
+    this.#dropInvalidTimes();
     if (revision <= this.#revision) {
       this.#noteOffset(entry);
       return;
@@ -184,14 +184,17 @@ export class RevisionTimes implements Module {
     const newest = this.#spans.at(-1);
     const offsetMs = this.#offsetOf(entry);
     if (offsetMs === null) {
-      if (!this.#isRecovered(entry)) this.#undated = { revision, clusterMs: entry.timeMs };
+      if (!this.#isRecovered(entry)) this.#compactionBound = { revision, clusterMs: entry.timeMs };
       return;
     }
     const wallMs = entry.timeMs + offsetMs;
     if (newest?.last === revision - 1 && Math.abs(wallMs - newest.wallMs) < RESOLUTION_MS) {
+      const isLongStep = entry.timeMs - newest.lastClusterMs >= this.#options.time.stepMsMax;
       newest.last = revision;
       newest.lastClusterMs = entry.timeMs;
       this.#unsavedFrom ??= this.#spans.length - 1;
+      // A replay could not date the entry from the one before it.
+      if (isLongStep) this.#save();
       return;
     }
     this.#unsavedFrom ??= this.#spans.length;
@@ -211,16 +214,16 @@ export class RevisionTimes implements Module {
     if (this.#offsets.push({ index: entry.index, offsetMs }) > OFFSETS_MAX) this.#offsets.shift();
   }
 
-  #dropMistakes(): void {
-    const mistake = this.#clockOffsets.takeMistake();
-    if (mistake === null) return;
-    const { index } = mistake;
-    this.#dropFrom(revision(mistake.revision + 1));
+  #dropInvalidTimes(): void {
+    const jump = this.#clockOffsets.takeInvalidJump();
+    if (jump === null) return;
+    const { index } = jump;
+    this.#dropFrom(revision(jump.revision + 1));
     this.#offsets = [
       ...this.#offsets.filter((one) => one.index < index),
       { index, offsetMs: null },
     ];
-    this.#undated = { revision: this.#revision, clusterMs: this.#options.time.estimateMs };
+    this.#compactionBound = { revision: this.#revision, clusterMs: this.#options.time.estimateMs };
   }
 
   #isRecovered({ index, term }: Entry): boolean {

@@ -56,6 +56,14 @@ test("survives a crash, and dates replayed entries by the time before it", () =>
   expect(after.of(1, 2, 3, 4, 5)).toEqual([50_100, 55_000, 55_000, 901_000, null]);
 });
 
+test("a crash loses no time of a span, however far apart its writes are", () => {
+  const before = start();
+  for (const [at, timeMs] of [100, 750].entries()) before.apply(at + 1, timeMs, 50_000 + timeMs);
+  const after = start(2);
+  for (const [at, timeMs] of [100, 750].entries()) after.apply(at + 1, timeMs, 900_000);
+  expect(after.of(1, 2)).toEqual([50_100, 50_100]);
+});
+
 test("dates an entry without a revision, unless an outage may precede it", () => {
   const before = start();
   before.apply(1, 100, 50_100);

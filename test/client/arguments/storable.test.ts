@@ -1,6 +1,7 @@
 /** Tests of which values the client stores, and which it rejects because JSON would change them. */
 import { describe, expect, test } from "bun:test";
 import { type Client, createClient, JsonText } from "../../../src/client";
+import { storable } from "../../../src/client/arguments/storable";
 import { FakeNetwork } from "../fake-network";
 
 function clientOnMap() {
@@ -183,4 +184,9 @@ test("rejects a key that is not a string", async () => {
   const message = "the key is undefined; it must be a string";
   const refused = { code: "invalid_request", message };
   await expect(client.get(undefined as never)).rejects.toMatchObject(refused);
+});
+
+test("raw JSON is stored as its text, and data that only resembles it as data", () => {
+  const similar = Object.freeze(Object.assign(Object.create(null), { rawJSON: "1" }));
+  expect([JSON.rawJSON("1.0"), similar].map(storable)).toEqual([new JsonText("1.0"), similar]);
 });

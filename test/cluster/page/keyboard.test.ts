@@ -35,11 +35,12 @@ function keyboardOf(page) {
       await page.keyboard.press("ControlOrMeta+A");
       await page.keyboard.type(text);
     },
+    focused: () => page.evaluate("document.activeElement.textContent.slice(0, 20)"),
     see: (text) => waitForElement(page, `text=${text}`),
   };
 }
 
-async function editKeys({ confirm, follow, press, see, type }, client) {
+async function editKeys({ confirm, focused, follow, press, see, type }, client) {
   await follow("Keys");
   await type("Search", "mode ");
   await follow(/app\/mode/);
@@ -47,6 +48,7 @@ async function editKeys({ confirm, follow, press, see, type }, client) {
   await type("Value", "edited");
   await press("Set");
   await see("Saved on a majority");
+  expect(await focused()).toBe("Set");
   expect((await client.get("app/mode")).value).toBe("edited");
   await press("Delete");
   await confirm("Delete");

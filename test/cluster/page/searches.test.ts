@@ -117,6 +117,10 @@ pageTest(
     await button(page, "Show all").click();
     await page.getByRole("radio", { name: "Follow the leader" }).check({ force: true });
     await waitForElement(page, entries(leader));
+    await page.goBack();
+    await waitForElement(page, ".panel-keys");
+    await page.goForward();
+    await waitForElement(page, entries(leader));
     expect(page.url()).toEndWith("#cluster");
     await Promise.all([leader.kill(), other.kill()]);
     await waitForElement(page, entries(home));

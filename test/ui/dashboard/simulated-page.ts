@@ -93,7 +93,7 @@ export class SimulatedPage {
       location: new URL(endpointOf({ id: homeId })),
       document: { hidden: false, addEventListener: () => {} },
       addEventListener: () => {},
-      history: { replaceState: (_, __, hash) => (location.hash = hash) },
+      history: { replaceState: () => {} },
       setTimeout: (callback, delayMs) => startTimer(callback, delayMs, false),
       setInterval: (callback, delayMs) => startTimer(callback, delayMs, true),
       clearTimeout: (timer) => timer?.cancel?.(),

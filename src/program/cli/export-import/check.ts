@@ -61,6 +61,7 @@ export async function checkRecords(context: Context, input: Buffer): Promise<Che
     if (bytes > (largest?.bytes ?? TXN_BYTES_MAX)) largest = record;
     if (valueBytes > (largestValue?.valueBytes ?? VALUE_BYTES_MAX)) largestValue = record;
     if (record.hasFlags && flagged.count++ === 0) flagged.firstLine = line;
+    // The key alone rules out most records, whose values then need no parsing.
     if (mayBeState({ key })) {
       const state = { key, value: JSON.parse(record.valueJson), index };
       if (mayBeState(state)) states.push(state);

@@ -55,6 +55,8 @@ export class PageModel {
   });
   /** The last known leader, so that the page does not jump during an election. */
   private readonly lastLeader = signal<number | null>(null);
+  /** Marks the entries of the browser's history that were visited since the last sign-out. */
+  private sessionMark = Math.random();
   /** Notifies the other tabs of the account that has signed out. */
   private readonly signOuts = new BroadcastChannel("balsa-sign-out");
 
@@ -64,7 +66,7 @@ export class PageModel {
       sharedStreams(workers.streams, () => token.peek()),
     );
     this.layouts = new ChartLayouts(this.cluster, workers.layout);
-    this.readAddress();
+    this.readAddress(null);
     effect(() => {
       const leader = this.leader.value;
       if (leader !== null) this.lastLeader.value = leader.id;
@@ -84,14 +86,20 @@ export class PageModel {
   private endSession(): void {
     this.load.value = { times: [], loads: [] };
     this.cluster.signIn("");
+    this.sessionMark = Math.random();
     this.logSearch.value = NO_PLACE;
     // The rest of the address can name a key.
     location.replace(`#${this.route.peek().view}`);
   }
 
-  /** A link without a place, such as that of another view, keeps the current one. */
-  private readAddress(): void {
-    const { place, route } = splitPlace(location.hash);
+  /**
+   * A new link without a place, such as that of another view, keeps the current one. Back restores
+   * the place of an entry in the history, unless that is from another session.
+   */
+  private readAddress(visitedIn: unknown): void {
+    const { place: named, route } = splitPlace(location.hash);
+    const own = visitedIn === this.sessionMark ? (named ?? NO_PLACE) : null;
+    const place = visitedIn === null ? named : own;
     batch(() => {
       this.route.value = { ...(parseRoute(route) ?? this.route.peek()) };
       if (place === null) return;
@@ -104,7 +112,7 @@ export class PageModel {
 
   private writePlace(place: Place): void {
     const hash = withPlace(splitPlace(location.hash).route, place);
-    if (hash !== location.hash) history.replaceState(null, "", hash || "#cluster");
+    history.replaceState(this.sessionMark, "", hash || location.href.split("#", 1)[0]);
   }
 
   private sampleLoad(atMs: number): void {
@@ -144,7 +152,7 @@ export class PageModel {
     });
     addEventListener("hashchange", () => {
       const before = this.route.peek();
-      this.readAddress();
+      this.readAddress(history.state);
       if (this.route.value.view !== before.view) scrollTo(0, 0);
     });
     const keepPlace = () =>

@@ -4,6 +4,7 @@ import { truncate } from "../../../base/wording";
 import { diffLines, draftLines } from "../view/diff";
 import { escapeInvisible } from "../view/formats";
 import {
+  type Draft,
   describeConflict,
   type Edit,
   forget,
@@ -21,6 +22,12 @@ import type { KeyForm } from "./use-key-draft";
 
 const PREVIEW_LENGTH = 160;
 
+/** The change removes the button that was pressed, so the focus moves to the value. */
+function resolve(update: KeyForm["update"], change: (draft: Draft) => Draft): void {
+  update(change);
+  document.querySelector<HTMLElement>(".key-editor textarea")?.focus();
+}
+
 export const ConflictNotice = ({ form: { draft, stored, update } }: { form: KeyForm }) => (
   <p class="notice">
     {describeConflict(draft, stored)}
@@ -34,8 +41,8 @@ export const ConflictNotice = ({ form: { draft, stored, update } }: { form: KeyF
       !stored.hasTtl &&
       !isTtlChanged(draft.ttl) &&
       " Its TTL is gone: enter a new one if it should expire."}
-    <Action label="Use theirs" onClick={() => update((old) => takeTheirs(old, stored))} />
-    <Action label="Keep mine" onClick={() => update((old) => keepMine(old, stored))} />
+    <Action label="Use theirs" onClick={() => resolve(update, (old) => takeTheirs(old, stored))} />
+    <Action label="Keep mine" onClick={() => resolve(update, (old) => keepMine(old, stored))} />
   </p>
 );
 
@@ -86,8 +93,8 @@ export function EarlierEdits({ form: { draft, update } }: { form: KeyForm }) {
         <li key={at}>
           Discarded
           <span class="key-preview mono">{describeEdit(edit)}</span>
-          <Action label="Restore" onClick={() => update((old) => restore(old, edit))} />
-          <Action label="Forget" onClick={() => update((old) => forget(old, edit))} />
+          <Action label="Restore" onClick={() => resolve(update, (old) => restore(old, edit))} />
+          <Action label="Forget" onClick={() => resolve(update, (old) => forget(old, edit))} />
         </li>
       ))}
     </ul>

@@ -41,6 +41,8 @@ function QueueList({ search }: { readonly search: Signal<string> }) {
   const { body, failure } = reading;
   const queues = body?.items;
   const wanted = searchedName(search.value);
+  const mayLack = queues === undefined || queues.length === 0 || body?.more === true;
+  const isUnlisted = mayLack && !queues?.some(({ name }) => name === wanted);
   const readLimit = rights && describeReadLimit(rights);
   return (
     <Panel
@@ -61,7 +63,7 @@ function QueueList({ search }: { readonly search: Signal<string> }) {
         <p class="empty">No queue with jobs, kept results or workers was found.</p>
       )}
       {/* An empty queue can be paused in advance, and one can be beyond the first page. */}
-      {wanted !== "" && !queues?.some(({ name }) => name === wanted) && (
+      {wanted !== "" && isUnlisted && (
         <p class="aside">
           <a href={queueHash({ name: wanted, state: "ready" })}>
             Open the queue {escapeKey(wanted)}
