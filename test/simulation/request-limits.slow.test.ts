@@ -152,5 +152,5 @@ test("a job becomes dead even if its error is larger than a request", () => {
     await host.sleep(500);
     return client.get("jobs/dead/failing");
   });
-  expect(dead?.value.error).toEndWith("€".repeat(200));
+  expect(dead?.value.error).toEndWith(`${"€".repeat(200)}…`);
 });

@@ -143,6 +143,7 @@ const promotionForgotten: Mutant = {
   id: "promotion-forgotten",
   bug: "A voter with a pending removal campaigns only if its commit index covers its promotion.",
   source,
+  firstSeed: 2,
   caughtBy: [MAJORITY_SERVES],
   guards: {
     mayCampaign: ({ context }) =>

@@ -85,7 +85,7 @@ export const jobEditMutants: readonly Mutant[] = [
   ),
   jobMutant(
     ["job-search-omits-running", "The search for a job omits the running ones."],
-    LOG_ORDER,
+    JOB_EDITS,
     editingJobs,
     around(QueueView.prototype, "stateAt", (proceed, folder) =>
       folder === "active" ? null : proceed(),

@@ -198,6 +198,7 @@ export const leaseMutants: readonly Mutant[] = [
     id: "time-of-unaccepted-leader",
     bug: "A new leader resumes from the time of a leader whose entries it never accepted.",
     source: "ours: time is counted along one log",
+    firstSeed: 16,
     caughtBy: [CLUSTER_TIME],
     ports: (countCall) => ({
       changeActor(actor) {

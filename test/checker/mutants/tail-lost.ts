@@ -11,6 +11,9 @@ export const tailLost: Script = {
   seedsMax: 5,
   play({ kit, run }) {
     const leader = kit.leader();
+    kit.run(500);
+    // Unlike the commands of a new cluster, this one does not end with a zero byte.
+    kit.set("key", "shared").wait();
     kit.run(MARKED_MS);
     const [victim, absent] = kit.others(leader);
     if (victim === undefined || absent === undefined) throw new Error("three nodes");

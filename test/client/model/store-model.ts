@@ -52,6 +52,7 @@ export class StoreModel {
     const old = this.items.get(this.prefix + key);
     // A program's only other revision is in the future.
     if (ifRevision > 0 || (ifRevision === 0 && old)) throw new ModelError("precondition_failed");
+    if (keepTtl && !old && ttlMs === undefined) throw new ModelError("key_not_found");
     const expires_in_ms = keepTtl && old ? old.expires_in_ms : ttlMs;
     this.items.set(this.prefix + key, { value, version: (old?.version ?? 0) + 1, expires_in_ms });
     return { key };
@@ -76,15 +77,19 @@ export class StoreModel {
     const isText = typeof value === "string" && /^-?\d+$/.test(value);
     if (!isText && !Number.isInteger(value)) throw new ModelError("not_an_integer");
     const sum = Number(value) + by;
-    this.#unchecked.set(key, isText ? `${sum}` : sum, { keepTtl: true, ttlMs });
+    this.#unchecked.set(key, isText ? `${sum}` : sum, { keepTtl: this.#has(key), ttlMs });
     return sum;
   }
 
   async update(key, change, { keepTtl, ttlMs }) {
     this.get(key);
     const value = await change(this.items.get(this.prefix + key)?.value);
-    this.set(key, value, { keepTtl: keepTtl || ttlMs === undefined, ttlMs });
+    this.set(key, value, { keepTtl: keepTtl || (ttlMs === undefined && this.#has(key)), ttlMs });
     return this.#read(value);
+  }
+
+  #has(key) {
+    return this.items.has(this.prefix + key);
   }
 
   count(prefix) {

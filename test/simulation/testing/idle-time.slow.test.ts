@@ -74,7 +74,7 @@ test.each([
   ["isolate", "after", 0],
   ["isolate", "during", HOUR_MS],
 ] as const)("a failover by %s takes as long %s a long advance", (fault, _, restMs) =>
-  expectSameTimes(2, async (balsa) => {
+  expectSameTimes(4, async (balsa) => {
     await balsa.client.set("a", 1, { ttlMs: HOUR_MS });
     void balsa.advance(MINUTE_MS + restMs);
     await balsa.advance(MINUTE_MS);
