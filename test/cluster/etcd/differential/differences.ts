@@ -423,6 +423,7 @@ export const DIFFERENCES: readonly Difference[] = [
       /invalid user ID or password/.test(balsa.error),
   },
   { quote: "1 higher than in Balsa's API", unreachable: "It needs Balsa's API." },
+  { quote: "equals any spelling of it", unreachable: "It needs Balsa's API." },
   { quote: "rewrites its key once", unreachable: "The Lock service is not called." },
   { quote: "A waiter whose key is deleted", unreachable: "The Lock service is not called." },
   { quote: "only once it is elected", unreachable: "The Election service is not called." },
