@@ -164,7 +164,7 @@ describe("an ending", () => {
     expect(await end("fail", await claim({ max_attempts: 3 }), failure)).toEqual({ state: "dead" });
     expect(await find("a")).toMatchObject({
       ...failure,
-      error: "x".repeat(1_000),
+      error: `${"x".repeat(999)}…`,
       attempts: 3,
       priority: 3,
     });
