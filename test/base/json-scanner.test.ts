@@ -71,3 +71,11 @@ test("tells names with equal hashes apart, and reports the first repetition", ()
   expect(scanJson(`{${names.join()}}`, 0, false).repeatedNameOffset).toBeNull();
   expect(scanJson('{"a":1,"a":{"b":1,"b":2}}', 0, false).repeatedNameOffset).toBe(7);
 });
+
+test.each(["\\x", "\\u12", "\n"])("finds %j in a long string after well-formed ones", (damaged) => {
+  const long = (end: string) => `"${"x".repeat(40)}${end}"`;
+  const wellFormed = ["", "\\\\x", "\\ud83d\\ude00", ""].map(long).join(",\n");
+  expect(scanJson(`[${wellFormed}]`, 0, false).error).toBeNull();
+  const { error } = scanJson(`[${wellFormed},${long(damaged)}]`, 0, false);
+  expect(error.offset).toBeGreaterThan(wellFormed.length + 40);
+});
