@@ -343,6 +343,9 @@ const summaryRow = (label: string, load: string, metric: MetricName, columns = O
 });
 const SETS = "sets, 64 callers";
 
+const jobRow = (label: string, load: string): Row =>
+  summaryRow(`One node against BullMQ: ${label}`, load, "perSecond", ON_REDIS);
+
 /** The table of the main README. Each row is a rate or a time, and has one peer. */
 export const SUMMARY_ROWS: readonly Row[] = [
   summaryRow("Failover: the leader's process is killed", "leader killed", "failoverMs"),
@@ -354,6 +357,9 @@ export const SUMMARY_ROWS: readonly Row[] = [
   summaryRow("3,000 simulated clients resume their watches", "a resume after a gap", "reachMs"),
   summaryRow("2,000 simulated clients with TLS: full restart", "TLS, full restart", "servedMs"),
   summaryRow("Writes, 64 callers, against one Redis", SETS, "perSecond", ON_REDIS),
+  jobRow("adds, 64 callers", "queue.add, 64 callers"),
+  jobRow("a worker with 16 slots", "1 worker of concurrency 16"),
+  jobRow("16 workers", "16 workers of concurrency 1"),
 ];
 
 /** The published table of the native binary. */

@@ -1,7 +1,7 @@
 /** Writes the results files and the generated parts of the two READMEs. */
 import { join } from "node:path";
 import { FEATURE_TABLE, NATIVE_ROWS, SUMMARY_ROWS, TABLES } from "./figures";
-import { FEATURE_SCENARIOS, type Results, serializeResults } from "./results";
+import { FEATURE_SCENARIOS, type Results, type Sample, serializeResults } from "./results";
 import { projectRoot } from "./revision";
 import { formatHeadlines, formatNativeTable, formatSummary, formatTable } from "./tables";
 
@@ -49,9 +49,11 @@ export function selectNativeResults(results: Results): Results | null {
   return samples.some(({ system }) => system === "native") ? { ...results, samples } : null;
 }
 
+const isOfFeature = (sample: Sample): boolean =>
+  FEATURE_TABLE.rows.some(({ load }) => load === sample.load);
+
 export function selectFeatureResults(results: Results): Results {
-  const loads = FEATURE_TABLE.rows.map(({ load }) => load);
-  const samples = results.samples.filter(({ load }) => loads.includes(load));
+  const samples = results.samples.filter(isOfFeature);
   const scenarios = results.scenarios.filter((name) => FEATURE_SCENARIOS.includes(name));
   return { ...results, scenarios, samples };
 }
@@ -77,8 +79,9 @@ export async function renderPages(
     id,
     formatTable(results.samples, rows) || NOT_MEASURED,
   ]);
+  const latest = [...results.samples.filter((sample) => !isOfFeature(sample)), ...features.samples];
   const partsByPage = {
-    "README.md": { summary: caution(results) + formatSummary(results.samples, SUMMARY_ROWS) },
+    "README.md": { summary: caution(results) + formatSummary(latest, SUMMARY_ROWS) },
     "bench/README.md": {
       run: describeRun(results),
       ...Object.fromEntries(tables),

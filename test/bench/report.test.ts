@@ -38,8 +38,9 @@ test("the pages show the published results", async () => {
 });
 
 test("the published results fill every cell of the tables that they include", () => {
-  const measured = published.samples.flatMap(({ load, metrics, system }) =>
-    Object.keys(metrics).map((metric) => `${load}/${system}/${metric}`),
+  const measured = [...published.samples, ...features.samples].flatMap(
+    ({ load, metrics, system }) =>
+      Object.keys(metrics).map((metric) => `${load}/${system}/${metric}`),
   );
   for (const table of TABLES) expect(headlineRows(table)).toHaveLength(table.headlines.length);
   // A table that is newer than the published run says so on the page.

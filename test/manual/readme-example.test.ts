@@ -1,4 +1,4 @@
-/** Runs the client example of the README, whose watch never ends by itself. */
+/** Runs the client example of the README, whose worker never ends by itself. */
 import { expect, spyOn, test } from "bun:test";
 import { readPage } from "../support/markdown";
 import { until } from "../support/until";
@@ -6,19 +6,15 @@ import { runCode, serveEachTest } from "./example-runner";
 
 const served = serveEachTest();
 
-test("the README example writes under a lock, and sees an instance come and go", async () => {
+test("the README example writes under a lock, and runs a job", async () => {
   const { client } = served;
   const [, code] = /```ts\nimport { createClient }.*?\n(.*?)```/s.exec(readPage("README.md"));
-  using register = spyOn(client, "register");
-  const logged: unknown[] = [];
-  const stop = new Error("the example has printed enough");
-  const log = (line: unknown) => {
-    if (logged.push(line) === 3) throw stop;
-  };
-  const running = runCode(client, code, { console: { log } }).catch((error) => error);
+  const mail = client.queue("mail");
+  using _queue = spyOn(client, "queue").mockReturnValue(mail);
+  using work = spyOn(mail, "work");
+  const logged = [];
+  await runCode(client, code, { console: { log: (line) => logged.push(line) } });
+  await using _worker = await work.mock.results[0].value;
   await until(() => logged.length === 2);
-  await (await register.mock.results[0].value).end();
-  expect(await running).toBe(stop);
-  const [key] = register.mock.calls[0];
-  expect(logged).toEqual([{ newCheckout: true }, `set ${key}`, `delete ${key}`]);
+  expect(logged).toEqual([{ newCheckout: true }, "sending to ann@example.com"]);
 });

@@ -40,6 +40,8 @@ const STEPS: readonly (readonly [string, RegExp])[] = [
   ["dev add", /^added node 4 .* under n1 /],
   ["dev add", /^added node 5 .* under n2 /],
   ["status", /of 5 voters reachable, 3 needed/],
+  ["/v1/jobs ", /"added":true/],
+  ["/v1/jobs/claim", /"value":"\/about"/],
 ];
 
 export async function runTour(startCommand: (folder: DevFolder) => string): Promise<void> {
@@ -76,6 +78,6 @@ export async function runTour(startCommand: (folder: DevFolder) => string): Prom
   await allHave([4, 5], "still here");
   // These are the nodes that `overmind stop n1` stops.
   await folder.balsa("dev kill 1 4");
-  expect(await folder.balsa("set name last --timeout 30s")).toBe("set at revision 4");
+  expect(await folder.balsa("set name last --timeout 30s")).toBe("set at revision 6");
   await cluster.signalGroup("SIGINT");
 }
