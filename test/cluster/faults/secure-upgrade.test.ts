@@ -1,12 +1,13 @@
 /**
- * Upgrades a cluster with TLS and accounts from the last release, and rolls it back. The current
- * client and that of the release keep running throughout.
+ * Upgrades a cluster with TLS and accounts from the last release, rolls it back, upgrades it again
+ * and raises its level. The current client and that of the release keep running throughout.
  */
 import { expect, test } from "bun:test";
 import { once } from "node:events";
 import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { createClient } from "../../../src/client";
+import { LEVEL_MAX, LEVEL_MIN } from "../../../src/model/levels";
 import { PREVIOUS_RELEASE } from "../../released/releases";
 import { credentialsOf } from "../../support/certificates";
 import { EVENT_MS_MAX } from "../../support/timeouts";
@@ -259,6 +260,15 @@ async function restartAll(cluster, targets, version) {
   }
 }
 
+/** Afterwards, the current client's own queue works beside an application of the release. */
+async function raiseLevel(client, releasedApplication) {
+  expect((await client.status()).level).toBe(LEVEL_MIN);
+  expect(await client.finishUpgrade()).toMatchObject({ level: LEVEL_MAX, raised: true });
+  await using application = await Application.start(client, "current/");
+  await releasedApplication.progress();
+  await application.verify();
+}
+
 test.skipIf(!hasVersion(PREVIOUS_RELEASE))("writes, locks, watches and jobs last", async () => {
   await using cleanup = new AsyncDisposableStack();
   const released = checkOutVersion(PREVIOUS_RELEASE);
@@ -287,17 +297,18 @@ test.skipIf(!hasVersion(PREVIOUS_RELEASE))("writes, locks, watches and jobs last
   await using busy = await openQueue(client, "busy");
   const load = [...writers, () => busy.whilePaused(() => pause(RETRYING.intervalMs))];
   const roll = (version) => held.whilePaused(() => restartAll(cluster, targets, version));
-  const upgradeAndRollBack = async (expectCurrent) => {
+  const upgrade = async (expectCurrent) => {
     // These locks are handed over by the new version, and the outer ones after the rollback.
     await whileBothLocked(targets, "inner", () => roll(undefined));
     await expectCurrent();
     await releasedApplication.progress();
     await roll(released);
+    await expectCurrent();
+    await roll(undefined);
+    await held.whilePaused(() => raiseLevel(clientOf(targets), releasedApplication));
   };
   await whileWatching(client, watches, (expectCurrent) =>
-    whileBothLocked(targets, "outer", () =>
-      whileRepeating(load, () => upgradeAndRollBack(expectCurrent)),
-    ),
+    whileBothLocked(targets, "outer", () => whileRepeating(load, () => upgrade(expectCurrent))),
   );
   await held.verify();
   await busy.verify();

@@ -12,6 +12,7 @@ import {
 import { homedir, tmpdir } from "node:os";
 import { join } from "node:path";
 import { projectRoot } from "../../architecture/source";
+import { PREVIOUS_RELEASE } from "../../released/releases";
 import { requires } from "../../support/requirements";
 import type { Cluster } from "./cluster";
 
@@ -75,6 +76,13 @@ export function checkOutVersion(commit: string): string {
   }
   symlinkSync(installPackages(folder), join(folder, "node_modules"));
   return folder;
+}
+
+/** Checks out the previous release until the result is disposed. */
+export function checkOutRelease() {
+  const folder = checkOutVersion(PREVIOUS_RELEASE);
+  const remove = () => rmSync(folder, { recursive: true });
+  return { folder, program: `${folder}/src/balsa.sh`, [Symbol.dispose]: remove };
 }
 
 /**

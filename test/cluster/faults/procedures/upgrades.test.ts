@@ -1,10 +1,10 @@
 /** Rolls clusters of the last release to this one and back, on addresses that others can reach. */
 import { describe } from "bun:test";
-import { rmSync, writeFileSync } from "node:fs";
+import { writeFileSync } from "node:fs";
 import { PREVIOUS_RELEASE } from "../../../released/releases";
 import { readPage } from "../../../support/markdown";
 import { EVENT_MS_MAX } from "../../../support/timeouts";
-import { checkOutVersion, hasVersion, KEEP_LEVEL } from "../../harness/earlier-version";
+import { checkOutRelease, hasVersion, KEEP_LEVEL } from "../../harness/earlier-version";
 import { Application, withQueuesOf } from "./application";
 import { createHosts } from "./hosts";
 import {
@@ -21,12 +21,6 @@ import type { Operator } from "./operator";
 
 const MANUAL = KEEP_LEVEL.join(" ");
 
-function checkOut() {
-  const folder = checkOutVersion(PREVIOUS_RELEASE);
-  const remove = () => rmSync(folder, { recursive: true });
-  return { folder, program: `${folder}/src/balsa.sh`, [Symbol.dispose]: remove };
-}
-
 /** The command of the node `name` with a `balsa` program. */
 const serve = (name: string, program: string) =>
   `${commandOf(name, SERVE).replace("balsa", program)} --api ${apiOf(name)} ${MANUAL}`;
@@ -37,7 +31,7 @@ type Start = (name: string, program: string) => void;
 async function found(
   operator: Operator,
   start: Start,
-  released: ReturnType<typeof checkOut>,
+  released: ReturnType<typeof checkOutRelease>,
 ): Promise<Application> {
   for (const name of "abc") start(name, released.program);
   await operator.settled(apiOf("a"), "abc");
@@ -59,17 +53,24 @@ async function rollThereAndBack(operator, application, start: Start, released: s
 }
 
 describe.skipIf(!hasVersion(PREVIOUS_RELEASE))("from the last release and back", () => {
-  procedure("a secure cluster needs no step", async (operator) => {
-    using released = checkOut();
+  procedure("a secure cluster needs only `--certs` instead of its variable", async (operator) => {
+    using released = checkOutRelease();
     await secure(operator);
-    const start: Start = (name, program) =>
-      operator.start(name, `${serve(name, program)} --certs certs/nodes/${name}`);
+    const start: Start = (name, program) => {
+      const folder = `certs/nodes/${name}`;
+      const setting = program === released.program ? "" : `export BALSA_CERTS=${folder}`;
+      operator.start(
+        name,
+        `${serve(name, program)} ${setting ? "" : `--certs ${folder}`}`,
+        setting,
+      );
+    };
     await using application = await found(operator, start, released);
     await rollThereAndBack(operator, application, start, released.program);
   });
 
   procedure("an open cluster needs no step", async (operator) => {
-    using released = checkOut();
+    using released = checkOutRelease();
     const start: Start = (name, program) =>
       operator.start(name, `${serve(name, program)} ${INSECURE}`);
     await using application = await found(operator, start, released);
@@ -77,7 +78,7 @@ describe.skipIf(!hasVersion(PREVIOUS_RELEASE))("from the last release and back",
   });
 
   procedure("the nodes of compose.yaml need no step", async (operator) => {
-    using released = checkOut();
+    using released = checkOutRelease();
     const { services } = Bun.YAML.parse(readPage("deploy/compose.yaml"));
     const [image] = /BALSA_API=\S+/.exec(readPage("deploy/Containerfile"));
     const addressOf = (name: string) => apiOf(name).split(":")[0];
