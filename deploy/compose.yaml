@@ -13,7 +13,7 @@ x-environment: &environment
   BALSA_ENDPOINTS: 127.0.0.1:8080
 
 x-node: &node
-  image: ${IMAGE:-localhost/balsa:0.14.0}
+  image: ${IMAGE:-localhost/balsa:0.15.0}
   restart: unless-stopped
   init: true
   read_only: true

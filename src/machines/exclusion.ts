@@ -51,7 +51,7 @@ export function describeExclusion({ address, successor }: Exclusion): string {
     "docs/operations/recovery.md. If you choose the recovered side, as after a failover, keep " +
     "this node stopped and keep its data. Do not recover or restore it; " +
     `${EMPTY_NODES_WARNING}. See "Moving back" in docs/operations/sites.md`;
-  // Releases up to 0.6.0 do not say why they refuse a node as removed.
+  // A refusal as `removed` need not name a successor.
   return successor === null
     ? `the cluster has continued with other members, according to the node at ${address}: start ` +
         `them and list them in --peers. If that node was recovered, ${advice}`

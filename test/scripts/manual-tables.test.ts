@@ -46,7 +46,7 @@ describe("the generator", () => {
   });
 
   test("lists every metric that the source code names", () => {
-    // The gauges of `balsa queue list` are not served by a node, so their guide lists them.
+    // The guide to operating a queue lists its gauges.
     const ofQueues = readPages().get("docs/applications/queues/operating.md");
     const listed = `${tables.get("metrics")}${tables.get("etcd-metrics")}${ofQueues}`;
     const names = [...new Bun.Glob("src/{actors,api,program}/**/*.ts").scanSync(root)]
