@@ -81,7 +81,9 @@ export async function renderPages(
   ]);
   const latest = [...results.samples.filter((sample) => !isOfFeature(sample)), ...features.samples];
   const partsByPage = {
-    "README.md": { summary: caution(results) + formatSummary(latest, SUMMARY_ROWS) },
+    "README.md": {
+      summary: (caution(results) || caution(features)) + formatSummary(latest, SUMMARY_ROWS),
+    },
     "bench/README.md": {
       run: describeRun(results),
       ...Object.fromEntries(tables),

@@ -54,7 +54,7 @@ test("the summary has one direction, and qualifies a winner that lost a round", 
   ]);
   expect(cells(run(2, 4, 0.9), "perSecond")[0]).toStartWith("mostly faster");
   expect(cells(run(0.5, 0.6, 1.1), "perSecond")[0]).toStartWith("mostly slower");
-  expect(cells(run(0.5, 1.02, 2), "perSecond")[0]).toStartWith("level");
+  expect(cells(run(0.5, 1.02, 2), "perSecond")[0]).toStartWith("about equal");
 });
 
 test("the summary shows the lost leases of all passes beside a time", () => {

@@ -1,6 +1,6 @@
 /**
  * Takes the steps of "From 0.14.0" on a cluster of that release, beside a running application. Each
- * case shows that a program works before the upgrade, breaks without its step, and works with it.
+ * case checks a program after its step. Most also show that it worked before, and breaks without.
  */
 import { describe, expect } from "bun:test";
 import { once } from "node:events";
@@ -52,16 +52,16 @@ const CASES = {
     };
   },
 
-  async "a proxy that allows only some paths"({ old }) {
+  async "a proxy that allows only some paths"({ createOld }) {
     const allowed = [...EARLIER_PATHS];
     const fetch = (url, init) =>
       allowed.some((path) => new URL(url).pathname.startsWith(path))
         ? globalThis.fetch(url, init)
         : Promise.resolve(new Response("denied", { status: 403 }));
     const queue = createClient({ endpoints: ENDPOINTS, surroundings: { fetch } }).queue("proxied");
-    await old.queue("proxied").add(1, { id: "a" });
+    await createOld({ surroundings: { fetch } }).queue("proxied").add(1, { id: "a" });
     return async () => {
-      await expect(queue.counts()).rejects.toThrow();
+      await expect(queue.counts()).rejects.toThrow("403");
       allowed.push(...JOB_PATHS);
       await using _worker = await queue.work(({ value }) => value + 1, { keepMs: HOUR_MS });
       await queue.add(2, { id: "b" });
