@@ -261,7 +261,12 @@ test("the unit waits for a volume at its data directory", () => {
 
 test("the unit restarts a node that could not start, without a limit", () => {
   const settings = readPage("deploy/systemd/balsa.service").match(/^(Restart|StartLimit).*/gm);
-  expect(settings).toEqual(["StartLimitIntervalSec=0", "Restart=on-failure", "RestartSec=5"]);
+  expect(settings).toEqual([
+    "StartLimitIntervalSec=0",
+    "Restart=on-failure",
+    "RestartSec=5",
+    "RestartForceExitStatus=SIGHUP",
+  ]);
 });
 
 test.skipIf(!hasPrograms({ "systemd-analyze": "systemd" }))(
