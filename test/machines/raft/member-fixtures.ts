@@ -79,9 +79,10 @@ export function leaderOf(voters: Configuration, id = 1): MachineDriver {
   }
   return node;
 }
-/** Runs one quorum check after all peers have replied. */
+/** Runs one quorum check after these peers have connected and replied. */
 export function check(node: MachineDriver, match: Readonly<Record<number, number>>) {
   for (const [peer, index] of Object.entries(match)) {
+    if (!node.context.peers.has(Number(peer))) node.meet(Number(peer));
     node.receive(Number(peer), accepted({ term: 1, match: index }));
   }
   return node.elapse(timing.electionTimeoutMs);

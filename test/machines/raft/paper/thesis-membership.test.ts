@@ -129,12 +129,27 @@ describe("Thesis §4.2.1 a learner is promoted once it keeps up", () => {
 
   test("a learner that never connected or is unresponsive is not promoted", () => {
     const unmet = leaderOf({ ...three, learners: [learner(4, { bound: false })] });
-    for (let checks = 0; checks < 3; checks++) check(unmet, { 2: 1, 4: 1 });
+    for (let checks = 0; checks < 3; checks++) {
+      unmet.receive(4, accepted({ term: 1, match: 1 }));
+      check(unmet, { 2: 1 });
+    }
     expect(unmet.context.log.lastIndex as number).toBe(1);
     const unheard = leaderOf(withLearner);
     check(unheard, { 2: 1, 4: 1 });
     check(unheard, { 2: 1 });
     expect(unheard.context.log.lastIndex as number).toBe(1);
+  });
+
+  test.each(["peer.lost", "peer.stopping"])("%s after its last reply prevents it", (type) => {
+    const node = leaderOf(withLearner);
+    check(node, { 2: 1, 4: 0 });
+    node.receive(4, accepted({ term: 1, match: 1 }));
+    node.hear({ type, peer: nodeId(4) });
+    check(node, { 2: 1 });
+    expect(node.context.log.lastIndex).toBe(1);
+    node.meet(4);
+    check(node, { 2: 1, 4: 1 });
+    expect(node.context.log.lastIndex).toBe(2);
   });
 
   test("replies from a different disk are ignored", () => {
