@@ -186,8 +186,8 @@ test.skipIf(!hasBrowser)(
         await expectMousePansAndZooms(page);
 
         // The follower states are at the other end of the chart.
-        const { role } = await (await fetch(`${nodes.urlOf("a")}/cluster/status`)).json();
-        const follower = role === "Leader" ? "Node b" : "Node a";
+        const { leader } = await (await fetch(`${nodes.urlOf("a")}/cluster/status`)).json();
+        const follower = nodes.urlOf("a").endsWith(leader.address) ? "Node b" : "Node a";
         await page.locator(".panel-chart .choice").getByText(follower).click();
         await waitForElement(page, '.state[data-lit="true"][data-state="follower"]');
         await waitUntilInView(page);
