@@ -143,6 +143,18 @@ step("last release: install its chart and image", 3, async () => {
   expect((await status()).level).toBe(RELEASED_LEVEL);
 });
 
+step("last release: upgrade with the level held, and roll back", 3, async () => {
+  const version = () => kubectl("exec balsa-0 -- balsa --version");
+  const released = await version();
+  await upgrade("image.tag=,extraArgs={--upgrade=manual}");
+  await settle(3);
+  expect(await version()).not.toBe(released);
+  expect((await status()).level).toBe(RELEASED_LEVEL);
+  await cluster.helm("rollback", "balsa", "1");
+  await settle(3);
+  expect(await version()).toBe(released);
+});
+
 step("last release: upgrade with unchanged values", 3, async () => {
   const before = await secrets();
   await upgrade("image.tag=");
@@ -157,14 +169,6 @@ step("last release: upgrade with unchanged values", 3, async () => {
   await cluster.helm("upgrade", "balsa", CHART, "--reuse-values");
   const isImmutable = "get secret balsa-tls balsa-auth -o jsonpath={.items[*].immutable}";
   expect(await kubectl(isImmutable)).toBe("true true");
-});
-
-step("last release: roll back", 3, async () => {
-  const version = () => kubectl("exec balsa-0 -- balsa --version");
-  const upgraded = await version();
-  await cluster.helm("rollback", "balsa", "1");
-  await settle(3);
-  expect(await version()).not.toBe(upgraded);
 });
 
 stage("last release: delete everything", async () => {
