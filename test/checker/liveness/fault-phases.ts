@@ -88,7 +88,8 @@ function faultyMinority(run: Run, nodes: Nodes, progressMs: number): void {
     const minority = voters.slice(0, quorumOf(run, nodes).spare);
     for (const victim of minority) faults.injectAny(victim);
     const leader = run.cluster.leader();
-    if (leader !== null && round.durationMs !== 0 && run.scenario.setup.streams) {
+    // The bound for a slow link holds once its queue takes 3 s to send, so every round has a load.
+    if (leader !== null && run.scenario.setup.streams) {
       const valueBytes = random.pick([LOAD_BYTES, "mixed", 20_000, 1000] as const);
       if (valueBytes === "mixed") faults.loadMixed(leader);
       else faults.load(leader, valueBytes);
