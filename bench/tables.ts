@@ -153,8 +153,9 @@ const invert = ({ high, low, median }: Ratio): Ratio => ({
 function formatSpeed(speed: Ratio): string {
   const direction = speed.median > 1 ? "faster" : "slower";
   const isUnanimous = speed.low > 1 || speed.high < 1;
-  if (!isUnanimous && Math.abs(speed.median - 1) <= 0.1)
+  if (!isUnanimous && Math.abs(speed.median - 1) <= 0.1) {
     return `about equal, ${formatRatio(speed)}`;
+  }
   return `${isUnanimous ? `**${direction}**` : `mostly ${direction}`}, ${formatRatio(speed)}`;
 }
 
