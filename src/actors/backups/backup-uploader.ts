@@ -9,8 +9,8 @@
  * 5. Deletes this cluster's backups that are not retained. If that fails, every run repeats it.
  *
  * Step 2 does not depend on the node's role, so a deposed leader or a follower can make a run too.
- * Uploads can therefore overlap. Step 5 then cancels the one with the older state, which is not a
- * failure.
+ * Uploads can therefore overlap. Step 5 of one then cancels or deletes a redundant other, which is
+ * not a failure.
  */
 
 import { RequestError } from "../../model/errors";
@@ -85,6 +85,8 @@ export class BackupUploader {
   /** The uploads after the last one that a listing has shown, newest first. */
   #unlisted: readonly StoredBackup[] = [];
   #uploadedAtMs = 0;
+  /** The listing that the last successful upload followed. */
+  #namesBeforeUpload: readonly string[] = [];
   #unfinishedRetention: UnfinishedRetention | null = null;
 
   constructor(options: BackupUploaderOptions) {
@@ -110,7 +112,7 @@ export class BackupUploader {
     catalog.noteNewest(newest);
     await this.#confirmUploads(run, listing);
     // An unlisted upload may only be late, so it is not repeated within the interval.
-    if (clock.nowMs() - this.#uploadedAtMs < schedule.intervalMs) this.#requireListed();
+    if (clock.nowMs() - this.#uploadedAtMs < schedule.intervalMs) this.#requireListed(listing);
     const backup = await new Promise<Backup | RequestError>((resolve) =>
       source.open(null, READ_TIMEOUT_MS, resolve),
     );
@@ -130,13 +132,15 @@ export class BackupUploader {
     try {
       await this.#upload(run, stored, backup);
     } catch (error) {
-      const replacement = await this.#findReplacement(run, stored, names);
-      if (replacement === null) throw error;
-      catalog.noteNewest(replacement);
+      // If the listing fails too, the error of the upload is reported.
+      const current = await run.list(prefix).catch(() => []);
+      if (!this.#acceptReplacement(stored, names, current)) throw error;
       return schedule.intervalMs;
     }
-    await this.#confirmUploads(run, await this.#list(run));
-    this.#requireListed();
+    this.#namesBeforeUpload = names;
+    const after = await this.#list(run);
+    await this.#confirmUploads(run, after);
+    this.#requireListed(after);
     return schedule.intervalMs;
   }
 
@@ -164,17 +168,20 @@ export class BackupUploader {
     };
   }
 
-  /** Finds a backup that is not among the `earlier` files, and has every change of `failed`. */
-  async #findReplacement(
-    run: BackupRun,
-    failed: StoredBackup,
+  /**
+   * Returns whether a backup with every change of `missing` has appeared since the `earlier`
+   * listing. A restore finds that one instead.
+   */
+  #acceptReplacement(
+    missing: StoredBackup,
     earlier: readonly string[],
-  ): Promise<StoredBackup | null> {
-    const { catalog, view } = this.#options;
-    // If the listing fails too, the caller reports the error of the upload.
-    const names = await run.list(namePrefix(view.clusterId)).catch(() => []);
-    const newest = catalog.findNewest(names.filter((name) => !earlier.includes(name)));
-    return newest?.series === failed.series && !isBehind(newest, failed) ? newest : null;
+    current: readonly string[],
+  ): boolean {
+    const { catalog } = this.#options;
+    const newest = catalog.findNewest(current.filter((name) => !earlier.includes(name)));
+    if (newest?.series !== missing.series || isBehind(newest, missing)) return false;
+    catalog.noteNewest(newest);
+    return true;
   }
 
   /** Releases the backup. */
@@ -234,9 +241,10 @@ export class BackupUploader {
     logger("warn", problem, { target: schedule.target.location });
   }
 
-  #requireListed(): void {
+  #requireListed({ names }: Listing): void {
     const [backup] = this.#unlisted;
     if (backup === undefined) return;
+    if (this.#acceptReplacement(backup, this.#namesBeforeUpload, names)) return;
     throw new Error(
       `${backup.name} was stored but is not listed, so a restore would miss it; if this lasts, ` +
         "use another --backup-to",

@@ -158,6 +158,29 @@ test("an unlisted backup is not repeated by the retries within its interval", as
 });
 
 const sequencesOf = (names: readonly string[]) => names.map((name) => Number(name.split("-")[3]));
+
+test.each([
+  ["is no failure if another node's has every change", "01-000001-19700101T000001Z-r2-i3", 0],
+  ["is a failure if the other lacks a change", "01-000001-19700101T000001Z-r1-i3", 1],
+  ["is a failure if the other is of another series", "02-000001-19700101T000001Z-r2-i3", 1],
+])("a backup that is deleted before its listing %s", async (_, other, failures) => {
+  const { metric, projection, runUntil, state } = scheduling();
+  projection.revision = 2;
+  state.onStored = () => state.names.splice(0, 1, `balsa-c-${other}.backup`);
+  await runUntil(1000);
+  expect(metric("failures_total")).toBe(failures);
+});
+
+test("an unlisted backup stops being a problem once another has its changes", async () => {
+  const { metric, runUntil, scheduler, state } = scheduling(60_000);
+  state.onStored = () => state.names.pop();
+  await runUntil(1000);
+  expect(scheduler.problem()).toContain("was stored but is not listed");
+  state.names.push("balsa-c-01-000001-19700101T000001Z-r1-i3.backup");
+  await runUntil(10_000);
+  expect([scheduler.problem(), metric("failures_total")]).toEqual([null, 1]);
+});
+
 const refusing = (isLocked: (sequence: number) => boolean) => (name: string) => {
   if (isLocked(sequencesOf([name])[0])) throw new Error("it is locked");
 };
@@ -413,6 +436,16 @@ test("a cluster follows one whose last backup is from the same second", async ()
   await runUntil(750);
   expect(findAllBackups(state.names).map(({ cluster }) => cluster)).toEqual(["c", "old"]);
   expect(scheduler.problem()).toBeNull();
+});
+
+test("two nodes that back up the same state at once do not delete each other's file", () => {
+  const backups = ["a", "b"].map((writer) =>
+    nextBackup("balsa-c-", null, { revision: 5, lastIndex: 5 }, 0, writer),
+  );
+  const [a, b] = backups.map(({ name }) => name);
+  const retention = { keep: 1, keepDays: 0 };
+  expect(findExpired([a, b], backups[0], retention)).toEqual([b]);
+  expect(findExpired([b, a], backups[1], retention)).toEqual([b]);
 });
 
 test("a state behind the newest backup starts a series, which leaves the others alone", () => {
