@@ -3,6 +3,7 @@ import { afterAll, beforeAll, expect, test } from "bun:test";
 import { mkdirSync, mkdtempSync, readdirSync, rmSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { parseName } from "../../../src/actors/backups/backup-names";
 import { createClient } from "../../../src/client";
 import { hasPrograms } from "../../support/requirements";
 import { seededRandom } from "../../support/seeded-random";
@@ -132,7 +133,7 @@ async function expectFailedUploads(cluster: Cluster): Promise<void> {
 
 test.skipIf(!hasMinio)("a backup in S3 survives failed uploads and founds a cluster", async () => {
   await bucket.write("of the test/notes.txt", "not a backup");
-  let newest = "";
+  let revision = 0;
   let large: Uint8Array = new Uint8Array();
   await withCluster({ flags: ["--backup-to", FOLDER, ...SCHEDULE] }, async (cluster) => {
     await cluster.caughtUp();
@@ -143,20 +144,22 @@ test.skipIf(!hasMinio)("a backup in S3 survives failed uploads and founds a clus
     await backedUp(cluster, listObjects, 3);
     await expectFailedUploads(cluster);
     await (await cluster.leader()).kill();
-    newest = await backedUp(cluster, listObjects, 3);
+    revision = parseName(await backedUp(cluster, listObjects, 3)).revision;
     await eventually("an age of 0", EVENT_MS_MAX, async () =>
       (await leaderMetric(cluster, "age_seconds")) === 0 ? true : null,
     );
   });
   expect(await listObjects()).toContain("notes.txt");
 
+  // After a slow upload, a follower has stored the same revision too.
+  const listed = await balsa([], ["backup", "list", FOLDER]);
+  const [, newest] = listed.out.split("\n")[1].split(FOLDER);
+  expect(parseName(newest)).toMatchObject({ name: newest, revision });
+
   const verified = await balsa([], ["backup", "verify", FOLDER + newest]);
   expect(verified).toMatchObject({ code: 0, out: expect.stringContaining("restores 12 keys") });
   const missing = await balsa([], ["backup", "verify", `${FOLDER}missing`]);
   expect(missing).toMatchObject({ code: 1, err: expect.stringContaining("NoSuchKey") });
-
-  const listed = await balsa([], ["backup", "list", FOLDER]);
-  expect(listed.out.split("\n")[1]).toEndWith(FOLDER + newest);
 
   await withCluster({ flags: ["--restore", FOLDER] }, async (restored) => {
     await restored.caughtUp();
